@@ -59,7 +59,7 @@ await runMain(help, options, async (values, scope) => {
   const rate = readRate(values.rate);
   const minutes = readWholeNumber(values.minutes, '--minutes', 1, 1_440);
   const perSecond =
-    rate.kind === 'open'
+    rate.kind === 'absolute'
       ? rate.perSecond
       : rate.ofPeak * (await withRunScope(scope.signal, measurePeak));
   const cluster = await startCluster(scope, { nodes: 3 });

@@ -1,6 +1,9 @@
-/** The command line of `npm run bench:growth`: the main benchmark, run once for each size. */
+/** The command line of `npm run bench:growth`; see {@link help}. */
 import { QuorateError } from '../src/base/quorate-error.ts';
+import { ClusterBench, keyCallsOf, loadStatsOf } from '../src/cli/bench/cluster-bench.ts';
 import { type Column, formatErrors, layOut } from '../src/cli/bench/columns.ts';
+import { usageError } from '../src/cli/framework/exit-code.ts';
+import { readNumber, readWholeNumber } from '../src/cli/framework/readers.ts';
 import { formatTable } from '../src/cli/framework/table.ts';
 import { say } from '../src/cli/framework/terminal.ts';
 import { NodeClient } from '../src/client/transport/node-client.ts';
@@ -8,68 +11,72 @@ import { sleep } from '../src/runtime/clock.ts';
 import { readNumbers } from './framework/flags.ts';
 import { runMain } from './framework/main.ts';
 import { type RunScope, withRunScope } from './framework/run-scope.ts';
-import type { GetPutResult } from './get-put/get-put-plan.ts';
-import { measureGetPut, startServers } from './get-put/get-put-run.ts';
-import { type GetPutSettings, getPutOptions, readSettings } from './get-put/get-put-settings.ts';
-import type { Cluster } from './servers/cluster.ts';
+import { measure, type Summary, summarize } from './get-put/measure.ts';
+import { type Cluster, startCluster } from './servers/cluster.ts';
 import { usageOf } from './servers/node-usage.ts';
+import { connectClient } from './stores/typed-client.ts';
 
-const help = `npm run bench:growth -- [options]: repeats npm run bench for clusters of different sizes
+const help = `npm run bench:growth -- [options]: measures gets and puts on durable clusters of different sizes
 
 Each number is one run, in which the other two sizes are 1,000 keys, 4 nodes or 100-byte values.
 
   --keys N,N         10000,100000,1000000
   --nodes N,N        3,4,8,16
   --value-bytes N,N  10,100,1024,16384,65536
+  --seconds N        duration of each measurement; 3
+  --rounds N         measurements per row; the result shows medians; 1
+  --json             print the result as JSON
 
-The load and report flags of npm run bench apply, with these defaults: --seconds 3 --rounds 1
---storage disk --levels QUORUM --path pipelined --coordinators all --in-flight 256 --no-echo.
-After each run, a durable node is killed and restarted to time its startup and anti-entropy.
+The load is 256 concurrent QUORUM calls of one typed client. After each run, a node is killed and
+restarted to time its startup and anti-entropy.
 `;
 
 const options = {
-  ...getPutOptions,
   keys: { type: 'string', default: '10000,100000,1000000' },
   nodes: { type: 'string', default: '3,4,8,16' },
   'value-bytes': { type: 'string', default: '10,100,1024,16384,65536' },
   seconds: { type: 'string', default: '3' },
   rounds: { type: 'string', default: '1' },
-  storage: { type: 'string', default: 'disk' },
-  levels: { type: 'string', default: 'QUORUM' },
-  path: { type: 'string', default: 'pipelined' },
-  coordinators: { type: 'string', default: 'all' },
-  'in-flight': { type: 'string', default: '256' },
-  'no-echo': { type: 'boolean', default: true },
+  json: { type: 'boolean' },
 } as const;
 
 const baseSize = { keys: 1_000, nodes: 4, valueBytes: 100 };
 type Size = typeof baseSize;
+const operations = ['get', 'put'] as const;
+const inFlight = 256;
 /** The warm-up grows with the cluster, because each node needs thousands of calls for its JIT. */
 const warmUpMsPerNode = 1_000;
 const pollMs = 500;
 
-interface Recovery {
-  /** Time from restarting a killed node until the cluster is ready. */
-  readonly startMs?: number;
-  /** Elapsed time and CPU time per node of anti-entropy after the restart. */
-  readonly comparison?: { readonly tookMs: number; readonly cpuMs: number };
+interface Timing {
+  readonly rounds: number;
+  readonly durationMs: number;
 }
 
-const secondsOf = (ms: number | undefined) => ms && ms / 1_000;
-const columns: readonly Column<Size & Recovery & GetPutResult>[] = [
+interface Result extends Summary {
+  readonly operation: (typeof operations)[number];
+}
+
+interface Recovery {
+  /** Time from restarting a killed node until the cluster is ready. */
+  readonly startMs: number;
+  /** Elapsed time and CPU time per node of anti-entropy after the restart. */
+  readonly antiEntropy: { readonly tookMs: number; readonly cpuMs: number };
+}
+
+const columns: readonly Column<Size & Recovery & Result>[] = [
   { head: 'keys', cell: ({ keys }) => keys },
   { head: 'nodes', cell: ({ nodes }) => nodes },
   { head: 'value bytes', cell: ({ valueBytes }) => valueBytes },
-  { head: 'in flight', cell: ({ inFlight }) => inFlight },
   { head: 'operation', cell: ({ operation }) => operation, isText: true },
   { head: 'calls/s', cell: ({ callsPerSecond }) => callsPerSecond },
   { head: 'p99 ms', cell: ({ p99Ms }) => p99Ms },
   { head: 'node µs/call', cell: ({ nodeCpuMicros }) => nodeCpuMicros, digits: 1 },
   { head: 'private MiB', cell: ({ nodeOwnMebibytes }) => nodeOwnMebibytes },
   { head: 'peak RSS MiB', cell: ({ nodeMebibytesMax }) => nodeMebibytesMax },
-  { head: 'restart s', cell: ({ startMs }) => secondsOf(startMs), digits: 1 },
-  { head: 'repair s', cell: ({ comparison }) => secondsOf(comparison?.tookMs), digits: 1 },
-  { head: 'repair CPU s', cell: ({ comparison }) => secondsOf(comparison?.cpuMs), digits: 1 },
+  { head: 'restart s', cell: ({ startMs }) => startMs / 1_000, digits: 1 },
+  { head: 'repair s', cell: ({ antiEntropy }) => antiEntropy.tookMs / 1_000, digits: 1 },
+  { head: 'repair CPU s', cell: ({ antiEntropy }) => antiEntropy.cpuMs / 1_000, digits: 1 },
   { head: 'errors', cell: ({ errorsByCode }) => formatErrors(errorsByCode), isText: true },
   { head: 'wrong', cell: ({ wrong }) => wrong || undefined },
 ];
@@ -83,12 +90,15 @@ await runMain(help, options, async (values, { signal }) => {
       valueBytes,
     })),
   ];
-  // Each run replaces these three sizes.
-  const settings = readSettings({ ...values, keys: '1', nodes: '3', 'value-bytes': '0' });
+  if (sizes.some(({ nodes }) => nodes < 3)) throw usageError('--nodes must be at least 3');
+  const timing = {
+    rounds: readWholeNumber(values.rounds, '--rounds', 1, 20),
+    durationMs: readNumber(values.seconds, '--seconds', 0.1, 600) * 1_000,
+  };
   const runs = [];
   for (const size of sizes) {
     try {
-      runs.push(await withRunScope(signal, (scope) => measureSize(scope, settings, size)));
+      runs.push(await withRunScope(signal, (scope) => measureSize(scope, size, timing)));
     } catch (error: unknown) {
       if (signal.aborted) break;
       // A failure at one size does not invalidate the others.
@@ -102,16 +112,30 @@ await runMain(help, options, async (values, { signal }) => {
   return formatTable(head, rows);
 });
 
-async function measureSize(scope: RunScope, common: GetPutSettings, size: Size) {
+async function measureSize(scope: RunScope, size: Size, { rounds, durationMs }: Timing) {
+  const { clock, random, signal } = scope;
   const { keys, nodes, valueBytes } = size;
-  scope.signal.throwIfAborted();
+  signal.throwIfAborted();
   say(`bench: ${keys} keys, ${nodes} nodes, ${valueBytes} bytes`);
-  const warmUp = { inFlight: 256, durationMs: nodes * warmUpMsPerNode };
-  const settings = { ...common, nodes, load: { ...common.load, keys, valueBytes, warmUp } };
-  const servers = await startServers(scope, settings);
-  const results = await measureGetPut(scope, settings, servers);
-  const durable = servers.clusters.get('disk');
-  return { ...size, results, ...(durable && (await measureRecovery(scope, durable))) };
+  const cluster = await startCluster(scope, { nodes });
+  const calls = keyCallsOf(await connectClient(scope, cluster), valueBytes);
+  const bench = new ClusterBench({ clock, random, stream: process.stderr, calls }, size);
+  await bench.eachKey('put', signal);
+  for (const operation of operations) {
+    await bench.measure(operation, inFlight, nodes * warmUpMsPerNode, signal);
+  }
+  const rows = await measure(operations, {
+    rounds,
+    signal,
+    say,
+    describe: String,
+    pidsOf: () => cluster.pids(),
+    load: async (operation) =>
+      loadStatsOf(await bench.measure(operation, inFlight, durationMs, signal)),
+  });
+  signal.throwIfAborted();
+  const results = rows.map((row): Result => ({ operation: row.phase, ...summarize(row) }));
+  return { ...size, results, ...(await measureRecovery(scope, cluster)) };
 }
 
 /** Kills and restarts a node, then waits until the repair backlog is empty. */
@@ -129,6 +153,6 @@ async function measureRecovery(scope: RunScope, cluster: Cluster): Promise<Recov
     signal.throwIfAborted();
     await sleep(clock, pollMs);
   }
-  const comparison = { tookMs: clock.monotonicMs() - readyMs, cpuMs: cpuMs() - cpuBeforeMs };
-  return { startMs: readyMs - killedMs, comparison };
+  const antiEntropy = { tookMs: clock.monotonicMs() - readyMs, cpuMs: cpuMs() - cpuBeforeMs };
+  return { startMs: readyMs - killedMs, antiEntropy };
 }

@@ -180,7 +180,7 @@ await runMain(help, options, async (values, { signal }) => {
       const measured = await joinUnderLoad(scope, load, addAndJoin);
       phases.push(...measured.phases.map((phase) => ({ ...phase, build })));
       // The baseline gets the same load, so that the latencies are comparable.
-      rate = { kind: 'open', perSecond: measured.perSecond };
+      rate = { kind: 'absolute', perSecond: measured.perSecond };
       return;
     }
     for (const transfer of transferNames.filter((name) => chosen.includes(name))) {

@@ -10,13 +10,7 @@ import { drawChart } from './workloads/chart.ts';
 import { compareWorkloads } from './workloads/comparison.ts';
 import { keysMax } from './workloads/driver.ts';
 import { formatWorkloads, type WorkloadSettings } from './workloads/report.ts';
-import {
-  presetNames,
-  presetScenarios,
-  type Scenario,
-  scenariosOf,
-  tableScenarios,
-} from './workloads/scenarios.ts';
+import { type Scenario, scenariosOf, tableScenarios } from './workloads/scenarios.ts';
 import {
   clientNames,
   defaultWorkloadNames,
@@ -53,17 +47,6 @@ ${workloadLines.join('\n')}
 
 Needs "etcd" on the path, and "go" for the grpc-go clients. Data is stored under TMPDIR.
 Exits with 1 if a result is wrong.
-
-npm run bench:compare is an alias with --tools all --keys 1000 --nodes 4 --seconds 3:
-
-  --tools A,B        presets that replace --clients, --workloads and --callers; "all" selects each.
-                     etcd has three nodes, and rows are omitted if etcd or Go is missing
-                     conditional: cas-one-key with 1, 3 and 9 callers, and cas with 64 and 256
-                     lists: list with 4 and 16 callers
-                     "typed client": put and get through node with 1,024 callers
-                     grpc-js: put and get through grpc-go
-                     h2load: put-one-key and get-one-key through grpc-go
-  --in-flight N,N    the last two presets have four times this many callers; 16,64
 `;
 
 const options = {
@@ -75,8 +58,6 @@ const options = {
   callers: { type: 'string' },
   workloads: { type: 'string' },
   clients: { type: 'string' },
-  tools: { type: 'string' },
-  'in-flight': { type: 'string', default: '16,64' },
   workers: { type: 'string' },
   doors: { type: 'string', default: '0' },
   tls: { type: 'boolean', default: false },
@@ -90,17 +71,13 @@ await runMain(help, options, async (values, scope) => {
   const workers = readWholeNumber(values.workers ?? values.doors, '--workers', 0, 16);
   const commonFlags = workers === 0 ? '' : `--workers ${workers}`;
   const variants = ['', ...(values.variant ?? [])].map((flags) => `${flags} ${commonFlags}`.trim());
-  const hasPresets = values.tools !== undefined;
-  const nodes = readWholeNumber(values.nodes, '--nodes', 3, 16);
   const { table, rounds, seconds, out } = values;
   const settings: WorkloadSettings = {
     keys: readWholeNumber(values.keys, '--keys', 1, keysMax),
-    nodes,
-    etcdNodes: hasPresets ? 3 : nodes,
+    nodes: readWholeNumber(values.nodes, '--nodes', 3, 16),
     rounds: readWholeNumber(rounds, '--rounds', 1, 20),
     seconds: readNumber(seconds, '--seconds', 0.1, 60),
     scenarios: table ? tableScenarios : readScenarios(values),
-    skipsMissingTools: hasPresets,
     tls: values.tls,
     variants: [...new Set(variants)],
     baselines: values.baseline ?? [],
@@ -118,12 +95,7 @@ await runMain(help, options, async (values, scope) => {
 });
 
 function readScenarios(values: FlagValues<typeof options>): readonly Scenario[] {
-  const { tools, clients, workloads: names, callers } = values;
-  if (tools !== undefined) {
-    const presets = tools === 'all' ? presetNames : readChoices(tools, presetNames, '--tools');
-    const inFlights = readNumbers(values['in-flight'], '--in-flight', 256);
-    return presets.flatMap((name) => presetScenarios(name, inFlights));
-  }
+  const { clients, workloads: names, callers } = values;
   return scenariosOf(
     clients === undefined ? clientNames : readChoices(clients, clientNames, '--clients'),
     names === undefined ? defaultWorkloadNames : readChoices(names, workloadNames, '--workloads'),

@@ -1,26 +1,20 @@
 /**
  * `npm run bench` and `npm run bench:*`: builds the checkout and runs a benchmark. For its options:
  *
- *   node scripts/bench.js get-put --help
+ *   node scripts/bench.js workloads --help
  */
 import { prepare } from './prepare.js';
 import { fail } from './process.js';
 
 const [name] = process.argv.splice(2, 1);
 const names = [
-  'get-put',
   'backup',
   'churn',
   'failover',
   'growth',
-  'hot-key',
   'latency',
-
-  'locks',
-
   'sessions',
   'transfer',
-  'watch',
   'workloads',
 ];
 if (!names.includes(name)) fail(`name a benchmark: ${names.join(', ')}.`, 2);

@@ -1,10 +1,6 @@
-import { loadStatsOf } from '../../src/cli/bench/cluster-bench.ts';
-import { LatencyHistogram } from '../../src/cli/bench/latency-histogram.ts';
 import { formatCount } from '../../src/cli/framework/progress-line.ts';
 import { median, medianOf } from '../framework/median.ts';
-import type { ThreadOutcome } from '../load/load-spec.ts';
 import { mainThreadCpuMsOf, usageOf } from '../servers/node-usage.ts';
-import { type KillFigures, medianKill } from './kill-figures.ts';
 
 /**
  * Measures all phases in rounds. Machine speed drifts, so each round runs the phases back to back.
@@ -24,14 +20,13 @@ export async function measure<Phase>(
 ): Promise<readonly Row<Phase>[]> {
   const rows = phases.map((phase) => ({ phase, samples: [] as Sample[] }));
   for (let round = 1; round <= rounds; round++) {
-    const roundSamples = new Map<Phase, Sample>();
     const ordered = reversesEvenRounds && round % 2 === 0 ? [...rows].reverse() : rows;
     for (const [index, row] of ordered.entries()) {
       const pids = pidsOf(row.phase);
       const mainPids = mainPidsOf?.(row.phase) ?? [];
       const mainBeforeMs = mainThreadCpuMsOf(mainPids);
       const [clientBefore, serversBefore] = [process.cpuUsage(), usageOf(pids)];
-      const figures = await load(row.phase, roundSamples);
+      const figures = await load(row.phase);
       const [client, servers] = [process.cpuUsage(clientBefore), usageOf(pids)];
       const mainMs = mainThreadCpuMsOf(mainPids);
       if (signal.aborted) return rows;
@@ -46,7 +41,6 @@ export async function measure<Phase>(
         privateBytesTotal: servers?.privateBytesTotal,
       };
       row.samples.push(sample);
-      roundSamples.set(row.phase, sample);
       say(
         `bench: ${progress} ${describe(row.phase)}: ${formatCount(sample.callsPerSecond)} calls/s`,
       );
@@ -66,8 +60,8 @@ interface MeasureOptions<Phase> {
   readonly pidsOf: (phase: Phase) => readonly number[];
   /** The processes whose main threads are also measured separately. */
   readonly mainPidsOf?: (phase: Phase) => readonly number[];
-  /** Runs one phase. @param roundSamples the earlier samples of the same round. */
-  readonly load: (phase: Phase, roundSamples: ReadonlyMap<Phase, Sample>) => Promise<Figures>;
+  /** Runs one phase. */
+  readonly load: (phase: Phase) => Promise<Figures>;
 }
 
 /** Statistics of one load. Percentiles are NaN if there were no calls. */
@@ -81,16 +75,10 @@ export interface Figures {
   /** Failed calls, by error code. */
   readonly errors: Readonly<Record<string, number>>;
   readonly wrong: number;
-  readonly unsent?: number;
-  /** p99 latency of calls rejected with OVERLOADED. */
-  readonly refusalP99Ms?: number;
-  /** The offered rate of an open loop. */
-  readonly perSecondAsked?: number | undefined;
-  readonly kill?: KillFigures | undefined;
 }
 
 /** Load statistics with resource usage. */
-export interface Sample extends Figures {
+interface Sample extends Figures {
   /** CPU time of the load generator, and of all server processes. */
   readonly clientCpuMs: number;
   readonly serverCpuMs: number | undefined;
@@ -109,24 +97,12 @@ export interface Row<Phase> {
   readonly samples: readonly Sample[];
 }
 
-/** Converts the load threads' result to statistics. */
-export function figuresOfThreads(outcome: ThreadOutcome): Figures {
-  return {
-    ...loadStatsOf(outcome),
-    unsent: outcome.unsent,
-    refusalP99Ms: LatencyHistogram.sum([outcome.refusals]).percentileMs(0.99),
-  };
-}
-
 /** Summarizes a row: rates and latencies are medians over the rounds, and counts are totals. */
 export function summarize({ samples }: Row<unknown>) {
   const medianBy = (figure: (sample: Sample) => number | undefined) =>
     medianOf(samples.map(figure));
-  const sum = (figure: (sample: Sample) => number) =>
-    samples.reduce((total, sample) => total + figure(sample), 0);
   const errorsByCode = sumByCode(samples);
   return {
-    perSecondAsked: medianBy(({ perSecondAsked }) => perSecondAsked),
     callsPerSecond: median(samples.map(({ callsPerSecond }) => callsPerSecond)),
     p50Ms: medianBy(({ p50Ms }) => p50Ms),
     p99Ms: medianBy(({ p99Ms }) => p99Ms),
@@ -145,10 +121,7 @@ export function summarize({ samples }: Row<unknown>) {
     ),
     errors: Object.values(errorsByCode).reduce((total, count) => total + count, 0),
     errorsByCode,
-    refusalP99Ms: medianBy(({ refusalP99Ms }) => refusalP99Ms),
-    wrong: sum(({ wrong }) => wrong),
-    unsent: sum(({ unsent }) => unsent ?? 0),
-    kill: medianKill(samples.flatMap(({ kill }) => kill ?? [])),
+    wrong: samples.reduce((total, { wrong }) => total + wrong, 0),
     /** Throughput in each round. */
     runs: samples.map((sample) => Math.round(sample.callsPerSecond)),
   };
@@ -156,18 +129,14 @@ export function summarize({ samples }: Row<unknown>) {
 
 export type Summary = ReturnType<typeof summarize>;
 
-/** Divides two rows' medians. Rates and CPU times are first rounded as they are printed. */
+/** Divides two rows' medians, which are first rounded as they are printed. */
 export function ratioTo(
   row: Row<unknown>,
   baseline: Row<unknown> | undefined,
-  figure: 'callsPerSecond' | 'nodeCpuMicros' | 'p99Ms' = 'callsPerSecond',
+  figure: 'callsPerSecond' | 'nodeCpuMicros' = 'callsPerSecond',
 ): number | undefined {
   if (baseline === undefined) return undefined;
-  const figureOf = (each: Row<unknown>): number => {
-    const exact = summarize(each)[figure] ?? Number.NaN;
-    // A latency may be printed with a single significant digit.
-    return figure === 'p99Ms' ? exact : Math.round(exact);
-  };
+  const figureOf = (each: Row<unknown>) => Math.round(summarize(each)[figure] ?? Number.NaN);
   const ratio = figureOf(row) / figureOf(baseline);
   return Number.isFinite(ratio) ? ratio : undefined;
 }

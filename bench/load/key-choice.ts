@@ -1,9 +1,7 @@
 import type { Random } from '../../src/runtime/random.ts';
 
 /** How a load's calls are distributed over its keys. */
-export const distributions = ['uniform', 'zipf'] as const;
-
-export type Distribution = (typeof distributions)[number];
+export type Distribution = 'uniform' | 'zipf';
 
 /** As in YCSB. With 1,000 keys, the most popular one receives an eighth of the calls. */
 const zipfExponent = 0.99;

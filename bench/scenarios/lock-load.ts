@@ -2,7 +2,7 @@
 import { type QuorateClient, QuorateError } from '../../src/client/index.ts';
 import { type Clock, sleep } from '../../src/runtime/clock.ts';
 
-export interface LockLoadOptions {
+interface LockLoadOptions {
   readonly clients: readonly QuorateClient[];
   readonly workers: number;
   readonly locks: number;
@@ -10,7 +10,7 @@ export interface LockLoadOptions {
   readonly signal: AbortSignal;
 }
 
-export interface LockLoadResult {
+interface LockLoadResult {
   acquisitions: number;
   workerTurnsMin: number;
   workerTurnsMax: number;
@@ -39,7 +39,7 @@ const unrelatedPauseMs = 50;
 export class LockLoad {
   readonly #clock: Clock;
   readonly #options: LockLoadOptions;
-  readonly result: LockLoadResult = {
+  readonly #result: LockLoadResult = {
     acquisitions: 0,
     workerTurnsMin: 0,
     workerTurnsMax: 0,
@@ -73,7 +73,7 @@ export class LockLoad {
     const acquisitions = await Promise.all(running);
     await Promise.all(unrelated);
     return {
-      ...this.result,
+      ...this.#result,
       workerTurnsMin: Math.min(...acquisitions),
       workerTurnsMax: Math.max(...acquisitions),
     };
@@ -91,7 +91,7 @@ export class LockLoad {
   }
 
   #acquireAndRelease(client: QuorateClient, lock: LockState): Promise<void> {
-    const { result } = this;
+    const result = this.#result;
     const arrivedAtMs = this.#clock.monotonicMs();
     const waiter = { overtaken: 0 };
     lock.waiters.add(waiter);
@@ -122,21 +122,21 @@ export class LockLoad {
       await client.put(key, 'x').catch(this.#countFailure('put'));
       await client.get(key).catch(this.#countFailure('get'));
       await abandonList().catch(this.#countFailure('list'));
-      this.result.unrelatedCalls += 3;
+      this.#result.unrelatedCalls += 3;
       await sleep(this.#clock, unrelatedPauseMs);
     }
   }
 
   async #watch(client: QuorateClient, key: string): Promise<void> {
     for await (const { type } of client.watch({ key }, { signal: this.#options.signal })) {
-      if (type === 'put') this.result.watchEvents++;
+      if (type === 'put') this.#result.watchEvents++;
     }
   }
 
   #countFailure(kind: string): (error: unknown) => void {
     return (error) => {
       const name = `${kind} ${QuorateError.from(error).code}`;
-      this.result.failures[name] = (this.result.failures[name] ?? 0) + 1;
+      this.#result.failures[name] = (this.#result.failures[name] ?? 0) + 1;
     };
   }
 }

@@ -1,24 +1,25 @@
 /** Measures client latency before, during and after a transfer, under an open-loop load. */
+import { loadStatsOf } from '../../src/cli/bench/cluster-bench.ts';
 import type { Column } from '../../src/cli/bench/columns.ts';
 import { LatencyHistogram } from '../../src/cli/bench/latency-histogram.ts';
+import { Load, type LoadOutcome } from '../../src/cli/bench/load.ts';
 import { say } from '../../src/cli/framework/terminal.ts';
+import type { Rate } from '../framework/flags.ts';
 import { median } from '../framework/median.ts';
 import type { RunScope } from '../framework/run-scope.ts';
-import { figuresOfThreads } from '../get-put/measure.ts';
-import type { OpenIntensity, Pace, ThreadOutcome } from '../load/load-spec.ts';
-import { sumOf } from '../load/load-threads.ts';
-import { ThreadLoad } from '../load/thread-load.ts';
+import { chooseKeys } from '../load/key-choice.ts';
 import type { Cluster } from '../servers/cluster.ts';
 import { usageOf } from '../servers/node-usage.ts';
 import type { StoreClient } from '../workloads/driver.ts';
 import { workloadClient } from '../workloads/node-driver.ts';
 import { workloads } from '../workloads/workload.ts';
+import { runOpenLoop } from './open-loop.ts';
 
 interface LoadOptions {
   readonly cluster: Cluster;
   readonly client: StoreClient;
   readonly keys: number;
-  readonly rate: OpenIntensity;
+  readonly rate: Rate;
   /** The duration of the phases before and after the transfer. */
   readonly seconds: number;
 }
@@ -45,9 +46,9 @@ export const loadColumns: readonly Column<LoadPhase & { readonly build: string }
   { head: 'server cores', cell: ({ cores }) => cores, digits: 2 },
 ];
 
-const closedLoop = { kind: 'closed', inFlight: 64, durationMs: 5_000 } as const;
+const closedLoopCallers = 64;
 const throughputSamples = 7;
-/** Each phase is a series of loads of this length. */
+/** The length of a closed loop. Each phase is a series of open loops of the same length. */
 const intervalMs = 5_000;
 const inFlightMax = 65_536;
 
@@ -58,30 +59,35 @@ export async function joinUnderLoad(
   join: () => Promise<unknown>,
 ): Promise<{ readonly perSecond: number; readonly phases: readonly LoadPhase[] }> {
   const { clock, random, signal } = scope;
-  const clients = [{ ...workloadClient(random, client, workloads['ycsb-a']), inFlightMax }];
-  const run = (pace: Pace) => {
-    const spec = { pace, connections: 1, firstKey: 0, keys, distribution: 'uniform' } as const;
-    return new ThreadLoad(scope, spec, clients, signal).run();
+  const caller = workloadClient(random, client, workloads['ycsb-a']);
+  const nextKey = chooseKeys(random, 'uniform', keys);
+  const runClosedLoop = async (): Promise<LoadOutcome> => {
+    const load = new Load(clock, { signal });
+    await load.callFor([caller], closedLoopCallers, intervalMs, nextKey);
+    return load.outcome();
   };
   // The first closed loop warms up the JIT.
-  await run(closedLoop);
+  await runClosedLoop();
   const perSecond =
-    rate.kind === 'open' ? rate.perSecond : rate.ofPeak * (await measureThroughput(run));
+    rate.kind === 'absolute'
+      ? rate.perSecond
+      : rate.ofPeak * (await measureThroughput(runClosedLoop));
+  const openLoop = { perSecond, durationMs: intervalMs, inFlightMax, nextKey };
   const measurePhase = async (phase: LoadPhase['phase'], isDone: (ms: number) => boolean) => {
     const [startMs, before] = [clock.monotonicMs(), usageOf(cluster.pids())];
-    const outcomes: ThreadOutcome[] = [];
-    do outcomes.push(await run({ kind: 'open', perSecond, durationMs: intervalMs }));
+    const outcomes: LoadOutcome[] = [];
+    do outcomes.push(await runOpenLoop(scope, caller, openLoop));
     while (!signal.aborted && !isDone(clock.monotonicMs() - startMs));
     const [elapsedMs, after] = [clock.monotonicMs() - startMs, usageOf(cluster.pids())];
-    const total = sumOf(outcomes);
-    const latencies = LatencyHistogram.sum([total.latencies]);
+    const latencies = LatencyHistogram.sum(outcomes.map((outcome) => outcome.latencies));
+    const failures = outcomes.flatMap(({ errors, wrong }) => [...Object.values(errors), wrong]);
     return {
       phase,
       seconds: elapsedMs / 1_000,
       callsPerSecond: (latencies.count * 1_000) / elapsedMs,
       p50Ms: latencies.percentileMs(0.5),
       p99Ms: latencies.percentileMs(0.99),
-      failed: Object.values(total.errors).reduce((sum, count) => sum + count, total.wrong),
+      failed: failures.reduce((sum, count) => sum + count, 0),
       cores: before && after && (after.cpuMs - before.cpuMs) / elapsedMs,
     };
   };
@@ -98,10 +104,10 @@ export async function joinUnderLoad(
 }
 
 /** The median rate of several closed loops. Prints their range, because single samples vary widely. */
-async function measureThroughput(run: (pace: Pace) => Promise<ThreadOutcome>): Promise<number> {
+async function measureThroughput(run: () => Promise<LoadOutcome>): Promise<number> {
   const rates: number[] = [];
   while (rates.length < throughputSamples) {
-    rates.push(Math.round(figuresOfThreads(await run(closedLoop)).callsPerSecond));
+    rates.push(Math.round(loadStatsOf(await run()).callsPerSecond));
   }
   const range = `${Math.min(...rates)} to ${Math.max(...rates)}`;
   say(

@@ -9,7 +9,6 @@ import { QuorateError } from '../../src/base/quorate-error.ts';
 import { usageError } from '../../src/cli/framework/exit-code.ts';
 import { say } from '../../src/cli/framework/terminal.ts';
 import { NodeClient } from '../../src/client/transport/node-client.ts';
-import type { RepairMode } from '../../src/model/choices.ts';
 import { peerPortOffset } from '../../src/model/node-address.ts';
 import { type Clock, sleep } from '../../src/runtime/clock.ts';
 import { freePorts, host } from '../../src/testing/free-ports.ts';
@@ -20,19 +19,12 @@ import { withWorkers } from './node-usage.ts';
 import type { PeerProxy } from './peer-proxy.ts';
 import { ServerProcess } from './server-process.ts';
 
-/** Where a cluster keeps its data. */
-export const storages = ['memory', 'disk'] as const;
-export type Storage = (typeof storages)[number];
-
 /** The root directory of this checkout. */
 export const thisBuild: string = fileURLToPath(new URL('../../../', import.meta.url));
 
 interface NodeOptions {
   /** The directory of a built checkout; this checkout by default. */
   readonly build?: string;
-  /** `disk` by default. */
-  readonly storage?: Storage;
-  readonly mode?: RepairMode;
   /** Extra node flags, optionally after environment assignments; see {@link parseVariant}. */
   readonly flags?: string;
   /** Enables mutual TLS on both ports. */
@@ -83,13 +75,13 @@ export class Cluster {
   readonly #options: ClusterOptions;
 
   constructor(clock: Clock, options: ClusterOptions) {
-    const { folder, ports, mode, proxy } = options;
+    const { folder, ports, proxy } = options;
     this.#clock = clock;
     this.#options = options;
     const lines = ports.map((port, index) => `n${index} ${host} ${port}\n`);
     writeFileSync(join(folder, replicasFile), lines.join(''));
     this.addresses = ports.map((port) => `${proxy?.nodeHost ?? host}:${port}`);
-    const args = mode === undefined ? [replicasFile] : [replicasFile, mode];
+    const args = [replicasFile];
     if (proxy) args.push(`--host=${proxy.nodeHost}`);
     this.nodes = ports.map((port, index) => this.#createNode(index, port, args));
   }
@@ -162,7 +154,7 @@ export class Cluster {
   }
 
   #createNode(index: number, port: number, args: readonly string[]): ServerProcess {
-    const { build = thisBuild, folder, storage, certificates } = this.#options;
+    const { build = thisBuild, folder, certificates } = this.#options;
     const { onLog = printError, onCrash = printCrash } = this.#options;
     const { env, flags } = parseVariant(this.#options.flags ?? '');
     const name = `n${index}`;
@@ -170,7 +162,7 @@ export class Cluster {
       name,
       args: [
         ...[requireBuild(build), 'replica', name, String(port), ...args],
-        storage === 'memory' ? '--in-memory' : `--data-dir=${name}`,
+        `--data-dir=${name}`,
         ...(certificates ? [`--certificate=${certificates.node(index)}`] : []),
         ...flags,
       ],

@@ -3,7 +3,6 @@ import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { credentials } from '@grpc/grpc-js';
 import { Etcd3 } from 'etcd3';
-import { QuorateError } from '../../src/base/quorate-error.ts';
 import { formatCount } from '../../src/cli/framework/progress-line.ts';
 import { say } from '../../src/cli/framework/terminal.ts';
 import { sleep } from '../../src/runtime/clock.ts';
@@ -46,20 +45,15 @@ export async function compareWorkloads(
   settings: WorkloadSettings,
 ): Promise<readonly WorkloadResult[]> {
   const { signal, random } = scope;
-  const { keys, seconds, nodes, etcdNodes } = settings;
-  const skipMissing = (error: unknown): undefined => {
-    if (!settings.skipsMissingTools) throw error;
-    say(`bench: omitting some rows: ${QuorateError.from(error).message}`);
-  };
+  const { keys, seconds, nodes, scenarios } = settings;
   say('bench: preparing the clients');
   const certificates = settings.tls ? issueCertificates(scope, nodes) : undefined;
-  const needsGo = settings.scenarios.some(({ client }) => client !== 'node');
-  const go = needsGo ? await goDrivers(scope, certificates?.client).catch(skipMissing) : undefined;
-  const scenarios = settings.scenarios.filter(({ client }) => go || client === 'node');
+  const needsGo = scenarios.some(({ client }) => client !== 'node');
+  const go = needsGo ? await goDrivers(scope, certificates?.client) : undefined;
   const node = nodeDriver(scope);
   const driverOf = ({ client }: Scenario) => (go && client !== 'node' ? go[client] : node);
   say('bench: starting the clusters');
-  const etcd = await startEtcdContender(scope, etcdNodes, certificates);
+  const etcd = await startEtcdContender(scope, nodes, certificates);
   const quorate = await startQuorateContenders(scope, settings, certificates);
   const contenders = etcd === undefined ? quorate : [...quorate, etcd];
   const loader = go?.['grpc-go'] ?? node;
@@ -135,7 +129,6 @@ async function startQuorateContenders(
       name: `Quorate ${label}`.trim(),
       store: 'quorate',
       addresses: cluster.addresses,
-      coordinator: cluster.addresses[0] ?? '',
       client,
       compareAndSet: quorateCompareAndSet(client),
       pids: () => cluster.pids(),
@@ -171,7 +164,6 @@ async function startEtcdContender(
     name: `etcd ${etcd.version}`,
     store: 'etcd',
     addresses: etcd.addresses,
-    coordinator: etcd.leader,
     client: {
       get: (key) => etcd3.get(key).string(),
       put: (key, value) => etcd3.put(key).value(value).exec(),

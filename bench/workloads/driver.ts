@@ -22,8 +22,6 @@ export interface Store {
 
 /** A cluster under test. */
 export interface Contender extends Store {
-  /** The node that receives single-node workloads: Quorate's first node, or etcd's leader. */
-  readonly coordinator: string;
   /** Writes a key conditionally, and retries until the write is applied. */
   readonly compareAndSet: (key: string) => Promise<void>;
   readonly pids: () => readonly number[];

@@ -54,11 +54,7 @@ export async function goDrivers(
     run(contender, { workload, callers, seconds, nextKey }) {
       const sequence = Array.from({ length: Math.ceil(seconds * keysDrawnPerSecond) }, nextKey);
       const isPipelined = isPipelining && contender.store === 'quorate';
-      const addresses =
-        workloads[workload].routing === 'coordinator'
-          ? [contender.coordinator]
-          : contender.addresses;
-      return send(contender, workload, { addresses, callers, seconds, sequence, isPipelined });
+      return send(contender, workload, { callers, seconds, sequence, isPipelined });
     },
     disconnect,
   });

@@ -22,9 +22,6 @@ export interface WorkloadSettings {
   readonly rounds: number;
   readonly seconds: number;
   readonly scenarios: readonly Scenario[];
-  readonly etcdNodes: number;
-  /** Whether a missing Go toolchain omits its rows instead of failing the run. */
-  readonly skipsMissingTools: boolean;
   readonly tls: boolean;
   /** Environment assignments and node flags of each Quorate cluster of this build. */
   readonly variants: readonly string[];
@@ -68,7 +65,7 @@ export function titleOf({ workload, client }: Scenario): string {
 
 /** Formats a table with a row per scenario, followed by the conditions, memory and failures. */
 export function formatWorkloads(
-  { keys, nodes, etcdNodes, rounds, seconds, scenarios, tls }: WorkloadSettings,
+  { keys, nodes, rounds, seconds, scenarios, tls }: WorkloadSettings,
   results: readonly WorkloadResult[],
 ): string {
   const lines = scenarios.flatMap(({ client, workload, callers }): Line[] => {
@@ -93,7 +90,7 @@ export function formatWorkloads(
   ];
   const notes = [
     `Medians of ${rounds} × ${seconds} s. Parentheses hold the figure divided by etcd's. The range is that of the throughput ratios in single rounds.`,
-    `${nodes} nodes per cluster${etcdNodes === nodes ? '' : ` (etcd: ${etcdNodes})`}, ${formatCount(keys)} keys, ${tls ? 'mutual' : 'no'} TLS; ${describeMachine()}.`,
+    `${nodes} nodes per cluster, ${formatCount(keys)} keys, ${tls ? 'mutual' : 'no'} TLS; ${describeMachine()}.`,
     ...clusters.flatMap((name) => memoryNote(results.filter(({ cluster }) => cluster === name))),
     ...results.flatMap(failureNote),
   ];

@@ -35,11 +35,8 @@ export interface Workload {
   /** The keys that a list reads, or the watchers that a put must reach. */
   readonly fanOut?: number;
   readonly hasRequestId?: boolean;
-  /**
-   * Where lock calls go: to a random node, to a node assigned to the caller, or to the first node.
-   * `coordinator` sends all calls of any operation to the contender's `coordinator`.
-   */
-  readonly routing?: 'any-node' | 'own-node' | 'first-node' | 'coordinator';
+  /** Where lock calls go: to a random node, to a node assigned to the caller, or to the first node. */
+  readonly routing?: 'any-node' | 'own-node' | 'first-node';
 }
 
 const put: Workload = {
@@ -53,7 +50,6 @@ const put: Workload = {
 const ycsb: Workload = { ...put, clients: ['grpc-go', 'node'], distribution: 'zipf' };
 const cas: Workload = { ...put, clients: ['node'], operation: 'cas' };
 const goOnly: Workload = { ...put, clients: ['grpc-go'] };
-const oneKey: Workload = { ...goOnly, distribution: 'one-key', routing: 'coordinator' };
 const counter: Workload = { ...goOnly, operation: 'increment', distribution: 'one-key' };
 const lock: Workload = { ...goOnly, operation: 'lock' };
 const session: Workload = { ...goOnly, value: textValue(1_024) };
@@ -89,8 +85,6 @@ const definitions = {
     readShare: 0.5,
     readBeforeWrite: true,
   },
-  'put-one-key': { ...oneKey, title: 'Put, one key and node' },
-  'get-one-key': { ...oneKey, title: 'Get, one key and node', readShare: 1 },
   'put-64k': sized('Put', 64, 'text'),
   'get-64k': sized('Get', 64, 'text'),
   'get-512k': sized('Get', 512, 'text'),

@@ -7,7 +7,7 @@ const highestMicros = 3_600_000_000;
  * Percentiles are accurate to 0.1%, and memory use is constant.
  */
 export class LatencyHistogram {
-  /** The underlying histogram, which can be sent between threads. */
+  /** The underlying histogram. */
   readonly recorded: RecordableHistogram = createHistogram({
     lowest: 1,
     highest: highestMicros,

@@ -9,17 +9,7 @@ export interface LoadClient {
   call(key: Buffer): Promise<boolean>;
 }
 
-/** A completed request. Times are monotonic. */
-export interface CompletedCall {
-  /** The scheduled start, at or before the actual start `madeMs`. */
-  readonly dueMs: number;
-  readonly madeMs: number;
-  readonly endMs: number;
-  readonly isRight: boolean;
-  readonly error: QuorateError | undefined;
-}
-
-/** The result of a load; it can be sent between threads. */
+/** The result of a load. */
 export interface LoadOutcome {
   readonly calls: number;
   /** The number of incorrect responses. */
@@ -36,7 +26,6 @@ interface LoadOptions {
   readonly signal: AbortSignal;
   /** Error codes that are expected under overload. They are counted but never abort the run. */
   readonly overloadCodes?: readonly string[];
-  readonly onCall?: (call: CompletedCall) => void;
 }
 
 /** The run aborts when failures exceed both this count and 10% of all requests. */
@@ -106,18 +95,16 @@ export class Load {
   /** Sends and records one request. @returns its error, if any. */
   async call(client: LoadClient, key: number, dueMs: number): Promise<QuorateError | undefined> {
     this.#calls++;
-    const madeMs = this.#clock.monotonicMs();
-    let [isRight, error]: [boolean, QuorateError | undefined] = [false, undefined];
     try {
-      isRight = await client.call(benchKey(key));
+      const isRight = await client.call(benchKey(key));
       if (isRight) this.latencies.add(this.#clock.monotonicMs() - dueMs);
       else this.#wrong++;
+      return undefined;
     } catch (thrown: unknown) {
-      error = QuorateError.from(thrown);
+      const error = QuorateError.from(thrown);
       this.#fail(error);
+      return error;
     }
-    this.#options.onCall?.({ dueMs, madeMs, endMs: this.#clock.monotonicMs(), isRight, error });
-    return error;
   }
 
   pause(delayMs: number): Promise<void> {

@@ -18,4 +18,8 @@ export const exceptions: readonly Exception[] = [
     reason: 'A node reports this field only while it is short of CPU, as it was for the record.',
     matches: [/^outage "status" \S+\.eventLoopDelayMs /],
   },
+  {
+    reason: 'Each of these scripts is a subcommand of `bench` or `test:release`, or was removed.',
+    matches: [/^package scripts (bench:[a-z-]+|soak|test:deploy|test:examples)$/],
+  },
 ];

@@ -35,7 +35,7 @@ describe('quorate bench', () => {
     await noKeyIsLeft();
   });
 
-  it('refuses the flags of npm run bench, and ignores the settings of other commands', async () => {
+  it('refuses the flags that it had in 1.0.x, and ignores the settings of other commands', async () => {
     const server = cluster.address('replica1');
     const brief = ['bench', '--seconds=0.1', '--in-flight=2', '--keys=20', '-s', server];
     const refused = await runCli([...brief, '--rounds=1']);

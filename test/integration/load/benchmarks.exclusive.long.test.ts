@@ -20,26 +20,6 @@ async function run<Report>(name: string, args: readonly string[]): Promise<Repor
 }
 
 describe('npm run bench', { skip: skipUnlessLong }, () => {
-  const brief = ['--seconds', '0.1', '--rounds', '1', '--keys', '20', '--levels', 'QUORUM'];
-
-  it('measures its own clusters and the echo server in closed loops and under overload', async () => {
-    const load = ['--in-flight', '4', '--rate', '100%,300000', '--connections', '2'];
-    const { results } = await run<{
-      readonly results: readonly {
-        readonly operation: string;
-        readonly inFlight?: number;
-        readonly errors: number;
-        readonly wrong: number;
-        readonly unsent: number;
-      }[];
-    }>('get-put', [...brief, ...load, '--read-share', '0.5', '--distribution', 'zipf']);
-    const names = results.map(({ operation }) => operation);
-    const round = ['echo', '50% get QUORUM', '50% get QUORUM, on disk'];
-    assert.deepEqual(names, [...round, ...round, ...round]);
-    assert.ok(results.slice(0, 3).every(({ errors, wrong }) => errors + wrong === 0));
-    assert.ok(results.slice(6).every(({ unsent }) => unsent > 0));
-  });
-
   it('times an import and a join', async () => {
     const args = ['--keys', '3000', '--transfers', 'import,join'];
     const results = await run<readonly { readonly transfer: string }[]>('transfer', args);
@@ -50,7 +30,7 @@ describe('npm run bench', { skip: skipUnlessLong }, () => {
   });
 
   it('stops all its processes on Ctrl-C', async () => {
-    const bench = spawn(process.execPath, [mainOf('get-put'), '--seconds', '30'], {
+    const bench = spawn(process.execPath, [mainOf('growth'), '--seconds', '30'], {
       stdio: ['ignore', 'pipe', 'pipe'],
     });
     await once(bench.stderr, 'data');
@@ -71,10 +51,7 @@ describe('npm run bench', { skip: skipUnlessLong }, () => {
     const sizes = ['--keys', '20', '--nodes', '3', '--value-bytes', '10'];
     const runs = await run<readonly Record<string, number>[]>('growth', [
       ...sizes,
-      '--seconds',
-      '0.1',
-      '--read-share',
-      '0.5',
+      '--seconds=0.1',
     ]);
     assert.deepEqual(
       runs.map(({ keys, nodes, valueBytes, startMs = 0 }) => [
@@ -104,7 +81,8 @@ describe('npm run bench', { skip: skipUnlessLong }, () => {
   }
 
   it('measures compare-and-set without errors, with or without etcd installed', async () => {
-    assert.equal(await countCleanRows(['--tools', 'conditional']), 5);
+    const args = ['--workloads', 'cas,cas-one-key', '--clients', 'node', '--callers', '1,9'];
+    assert.equal(await countCleanRows(args), 4);
   });
 
   it('measures every grpc-go workload without errors or wrong results', {

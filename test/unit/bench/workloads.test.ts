@@ -1,18 +1,15 @@
-/** Operation mixes, ratios and reports of the workload and hot-key benchmarks. */
+/** Operation mixes, ratios and reports of the workloads benchmark. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { parseVariant } from '../../../bench/framework/flags.ts';
 import { markdownTable } from '../../../bench/framework/markdown-table.ts';
-import { withRunScope } from '../../../bench/framework/run-scope.ts';
-import { measure } from '../../../bench/get-put/measure.ts';
-import { loadHotKey, sustainedRate } from '../../../bench/scenarios/hot-key-load.ts';
 import { mainThreadCpuMsOf, usageOf } from '../../../bench/servers/node-usage.ts';
 import { drawChart } from '../../../bench/workloads/chart.ts';
 import { retryUntilApplied } from '../../../bench/workloads/compare-and-set.ts';
 import { measureTurns } from '../../../bench/workloads/measure-turns.ts';
 import { workloadClient } from '../../../bench/workloads/node-driver.ts';
 import { formatWorkloads, workloadResults } from '../../../bench/workloads/report.ts';
-import { presetScenarios, type Scenario, scenariosOf } from '../../../bench/workloads/scenarios.ts';
+import { type Scenario, scenariosOf } from '../../../bench/workloads/scenarios.ts';
 import { jsonValue, textValue, value } from '../../../bench/workloads/values.ts';
 import { defaultWorkloadNames, workloads } from '../../../bench/workloads/workload.ts';
 import { benchKey } from '../../../src/cli/bench/load.ts';
@@ -46,34 +43,9 @@ describe('the workload benchmark', () => {
     assert.deepEqual(store.get.mock.calls[0]?.arguments, ['bench:000007']);
   });
 
-  it('reverses the order of every second round on request', async () => {
-    const order: string[] = [];
-    await measure(['a', 'b'], {
-      rounds: 3,
-      reversesEvenRounds: true,
-      signal: new AbortController().signal,
-      say: () => undefined,
-      describe: String,
-      pidsOf: () => [],
-      load: async (phase) => ({
-        answers: order.push(phase),
-        callsPerSecond: 1,
-        errors: {},
-        wrong: 0,
-      }),
-    });
-    assert.equal(order.join(''), 'abbaab');
-  });
-
   const scenario = { client: 'node', workload: 'put', callers: 1 } as const;
-  const sizes = { keys: 1, nodes: 3, rounds: 3, seconds: 1, etcdNodes: 3 };
-  const choices = {
-    scenarios: [scenario],
-    skipsMissingTools: false,
-    variants: [''],
-    baselines: [],
-  };
-  const settings = { ...sizes, ...choices, tls: false };
+  const sizes = { keys: 1, nodes: 3, rounds: 3, seconds: 1 };
+  const settings = { ...sizes, scenarios: [scenario], variants: [''], baselines: [], tls: false };
 
   it('charges deferred CPU time to the turn before it, and prints the quotient of the medians', async () => {
     const clusterOf = (name: string, store: 'quorate' | 'etcd', rates: number[]) => ({
@@ -150,13 +122,6 @@ describe('the workload benchmark', () => {
     assert.throws(() => scenariosOf(['node'], ['lock'], [1]), /lock needs --clients grpc-go/);
   });
 
-  it('counts --in-flight for each of four connections in a preset', () => {
-    assert.deepEqual(labelsOf(presetScenarios('h2load', [16])), [
-      'grpc-go put-one-key 64',
-      'grpc-go get-one-key 64',
-    ]);
-  });
-
   it('defaults to 1, 16 and 256 callers, except for workloads that would overload a cluster', () => {
     assert.deepEqual(labelsOf(scenariosOf(['grpc-go'], ['lock', 'get-512k', 'watch'])), [
       'grpc-go lock 1',
@@ -208,27 +173,5 @@ describe('the workload benchmark', () => {
   it('escapes pipes in Markdown cells', () => {
     const table = markdownTable([{ head: 'name', cell: String, isText: true }], ['a|b']);
     assert.equal(table, '| name |\n| ---- |\n| a\\|b |');
-  });
-});
-
-describe('the hot-key benchmark', () => {
-  it('separates successes, errors, and repeated or impossible counts', async () => {
-    const counts = [1, 2, 2, 9];
-    const stop = new AbortController();
-    const increment = async () => {
-      const count = counts.shift();
-      if (count !== undefined) return { value: count };
-      stop.abort();
-      throw Object.assign(new Error('busy'), { code: 'OVERLOADED' });
-    };
-    const { answers, wrong, errors } = await withRunScope(stop.signal, (scope) =>
-      loadHotKey(scope, increment, { kind: 'closed', inFlight: 1, durationMs: 60_000 }),
-    );
-    assert.deepEqual([answers, wrong, errors], [2, 2, { OVERLOADED: 1 }]);
-  });
-
-  it('excludes the first half and the drain from the sustained rate', () => {
-    assert.equal(sustainedRate([90, 90, 4, 6, 90], 400), 50);
-    assert.equal(sustainedRate([90], 400), 0);
   });
 });
