@@ -20,4 +20,4 @@ const names = [
 if (!names.includes(name)) fail(`name a benchmark: ${names.join(', ')}.`, 2);
 if (!(await prepare())) fail('not started: the sources do not compile, see above.');
 (await import('../dist/src/runtime/fast-api-calls.js')).disableFastApiCalls();
-await import(`../dist/bench/${name}-main.js`);
+await import(`../dist/bench/${name}/main.js`);

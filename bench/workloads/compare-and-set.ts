@@ -5,9 +5,9 @@ import { loadSync, type ServiceDefinition } from '@grpc/proto-loader';
 import type { ITxnResponse } from 'etcd3';
 import type { QuorateClient } from '../../src/client/index.ts';
 import { channelOptions } from '../../src/client/transport/channel.ts';
-import type { RunScope } from '../framework/run-scope.ts';
+import type { RunScope } from '../support/run-scope.ts';
+import { value } from '../support/values.ts';
 import type { Contender } from './driver.ts';
-import { value } from './values.ts';
 
 type CompareAndSet = Contender['compareAndSet'];
 

@@ -2,8 +2,8 @@
 import { formatCount } from '../../src/cli/framework/progress-line.ts';
 import { say } from '../../src/cli/framework/terminal.ts';
 import type { Random } from '../../src/runtime/random.ts';
-import type { Figures } from '../get-put/measure.ts';
-import { chooseKeys, type Distribution } from '../load/key-choice.ts';
+import { chooseKeys, type Distribution } from '../support/key-choice.ts';
+import type { Figures } from '../support/measure.ts';
 import type { WorkloadName } from './workload.ts';
 
 /** The calls that a workload makes through a Node.js client. */

@@ -6,9 +6,9 @@ import { promisify } from 'node:util';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { formatErrors } from '../../src/cli/bench/columns.ts';
 import { sleep } from '../../src/runtime/clock.ts';
-import type { RunScope } from '../framework/run-scope.ts';
-import type { Figures } from '../get-put/measure.ts';
-import { thisBuild } from '../servers/cluster.ts';
+import type { Figures } from '../support/measure.ts';
+import type { RunScope } from '../support/run-scope.ts';
+import { thisBuild } from '../support/servers/cluster.ts';
 import { type Driver, fillCallers, type Store } from './driver.ts';
 import { type ClientName, type WorkloadName, workloads } from './workload.ts';
 

@@ -1,4 +1,4 @@
-import { type Figures, measure, type Row } from '../get-put/measure.ts';
+import { type Figures, measure, type Row } from '../support/measure.ts';
 import type { Contender } from './driver.ts';
 
 interface TurnOptions<Cluster> {

@@ -1,7 +1,7 @@
 import { loadStatsOf } from '../../src/cli/bench/cluster-bench.ts';
 import { Load, type LoadClient } from '../../src/cli/bench/load.ts';
 import type { Random } from '../../src/runtime/random.ts';
-import type { RunScope } from '../framework/run-scope.ts';
+import type { RunScope } from '../support/run-scope.ts';
 import { type Driver, fillCallers, type StoreClient } from './driver.ts';
 import { type Workload, workloads } from './workload.ts';
 

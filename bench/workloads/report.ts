@@ -1,8 +1,8 @@
 /** Turns the samples of the etcd comparison into results and one Markdown table. */
 import { type Column, formatErrors } from '../../src/cli/bench/columns.ts';
 import { formatCount } from '../../src/cli/framework/progress-line.ts';
-import { markdownTable } from '../framework/markdown-table.ts';
-import { describeMachine } from '../framework/summary-columns.ts';
+import { describeMachine } from '../support/machine.ts';
+import { markdownTable } from '../support/markdown-table.ts';
 import {
   formatRatioRange,
   type RatioRange,
@@ -11,7 +11,7 @@ import {
   ratioTo,
   type Summary,
   summarize,
-} from '../get-put/measure.ts';
+} from '../support/measure.ts';
 import type { Contender } from './driver.ts';
 import type { Scenario } from './scenarios.ts';
 import { workloads } from './workload.ts';

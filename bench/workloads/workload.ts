@@ -1,6 +1,6 @@
 /** The workloads of the etcd comparison. */
-import type { Distribution } from '../load/key-choice.ts';
-import { jsonValue, textValue, value } from './values.ts';
+import type { Distribution } from '../support/key-choice.ts';
+import { jsonValue, textValue, value } from '../support/values.ts';
 
 export const defaultWorkloadNames = ['put', 'get', 'ycsb-a', 'ycsb-b', 'ycsb-f'] as const;
 export const clientNames = ['grpc-go', 'grpc-go-pipeline', 'node'] as const;

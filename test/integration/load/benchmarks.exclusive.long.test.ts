@@ -11,7 +11,7 @@ import { skipUnlessLong } from '../../support/long-suite.ts';
 import { isOnPath } from '../../support/requirements.ts';
 
 const mainOf = (name: string) =>
-  fileURLToPath(new URL(`../../../bench/${name}-main.js`, import.meta.url));
+  fileURLToPath(new URL(`../../../bench/${name}/main.js`, import.meta.url));
 
 async function run<Report>(name: string, args: readonly string[]): Promise<Report> {
   const main = [mainOf(name), ...args, '--json'];

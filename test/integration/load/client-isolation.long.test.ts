@@ -1,10 +1,10 @@
 /** Heavy use of one kind of call must not fail a client's other calls. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { isLockLoadSound, LockLoad } from '../../../bench/scenarios/lock-load.ts';
 import type { QuorateClient } from '../../../src/client/index.ts';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
+import { isLockLoadSound, LockLoad } from './lock-load.ts';
 
 const inParallel = <T>(length: number, run: (index: number) => Promise<T>): Promise<T[]> =>
   Promise.all(Array.from({ length }, (_, index) => run(index)));

@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { median } from '../../../bench/framework/median.ts';
+import { median } from '../../../bench/support/median.ts';
 import { latestRelease, releaseProgram } from '../../compatibility/upgrade/release-build.ts';
 import { type CliProcess, mainPath } from '../../support/processes.ts';
 import type { Load } from './caller-main.ts';

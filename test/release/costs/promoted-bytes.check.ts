@@ -9,7 +9,7 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { median } from '../../../bench/framework/median.ts';
+import { median } from '../../../bench/support/median.ts';
 import { type CliProcess, mainPath } from '../../support/processes.ts';
 import type { Load } from './caller-main.ts';
 import { type Build, responseOf, run, start } from './measured-build.ts';

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, renameSync, rmSync } from 'node:fs';
-import type { RunScope } from '../../../bench/framework/run-scope.ts';
+import type { RunScope } from '../../../bench/support/run-scope.ts';
 import { say } from '../../../src/cli/framework/terminal.ts';
 import { NodeClient } from '../../../src/client/transport/node-client.ts';
 import type { ImportedEntry } from '../../../src/client/transport/responses.ts';

@@ -2,8 +2,8 @@
 import { existsSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { readChoice } from '../../../bench/framework/flags.ts';
-import { runMain } from '../../../bench/framework/main.ts';
+import { readChoice } from '../../../bench/support/flags.ts';
+import { runMain } from '../../../bench/support/run-main.ts';
 import { usageError } from '../../../src/cli/framework/exit-code.ts';
 import { readWholeNumber } from '../../../src/cli/framework/readers.ts';
 import { dataProbes } from './data-probes.ts';

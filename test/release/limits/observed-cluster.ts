@@ -1,5 +1,5 @@
-import { Cluster } from '../../../bench/servers/cluster.ts';
-import { usageOf } from '../../../bench/servers/node-usage.ts';
+import { Cluster } from '../../../bench/support/servers/cluster.ts';
+import { usageOf } from '../../../bench/support/servers/node-usage.ts';
 import type { Clock } from '../../../src/runtime/clock.ts';
 
 const drainMsMax = 15_000;

@@ -1,6 +1,6 @@
 /** Runs one probe and judges its requests and the health of the cluster. */
 import { once, setMaxListeners } from 'node:events';
-import { type RunScope, withRunScope } from '../../../bench/framework/run-scope.ts';
+import { type RunScope, withRunScope } from '../../../bench/support/run-scope.ts';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { sleep } from '../../../src/runtime/clock.ts';
 import { times } from './dataset.ts';

@@ -1,7 +1,7 @@
 /** Probes of the limits on watches. The descriptions assume a million keys; most loads scale with them. */
 import assert from 'node:assert/strict';
 import { setMaxListeners } from 'node:events';
-import { usageOf } from '../../../bench/servers/node-usage.ts';
+import { usageOf } from '../../../bench/support/servers/node-usage.ts';
 import { WatchRequest, type WatchResponse } from '../../../generated/quorate/v1/key_value.ts';
 import { keyBytesMax, streamsPerConnectionMax } from '../../../src/base/limits.ts';
 import type { NodeClient } from '../../../src/client/transport/node-client.ts';

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { thisBuild } from '../../../bench/servers/cluster.ts';
+import { thisBuild } from '../../../bench/support/servers/cluster.ts';
 import { encodeText } from '../../../src/base/bytes.ts';
 import { clockAtMs } from '../../../src/model/version.ts';
 import { encodeRecord } from '../../../src/server/storage/records/record-format.ts';

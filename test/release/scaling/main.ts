@@ -1,10 +1,10 @@
 /** The command line of `npm run bench:scaling`; see {@link help}. */
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { runMain } from '../../../bench/framework/main.ts';
-import { markdownTable } from '../../../bench/framework/markdown-table.ts';
-import { describeMachine } from '../../../bench/framework/summary-columns.ts';
-import { requireBuild, thisBuild } from '../../../bench/servers/cluster.ts';
+import { describeMachine } from '../../../bench/support/machine.ts';
+import { markdownTable } from '../../../bench/support/markdown-table.ts';
+import { runMain } from '../../../bench/support/run-main.ts';
+import { requireBuild, thisBuild } from '../../../bench/support/servers/cluster.ts';
 import type { Column } from '../../../src/cli/bench/columns.ts';
 import { usageError } from '../../../src/cli/framework/exit-code.ts';
 import { formatCount } from '../../../src/cli/framework/progress-line.ts';

@@ -4,9 +4,13 @@ import { type ChildProcess, fork, spawn } from 'node:child_process';
 import { once, setMaxListeners } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
-import { withRunScope } from '../../../bench/framework/run-scope.ts';
-import { requireBuild } from '../../../bench/servers/cluster.ts';
-import { exitedChildrenCpuMs, usageOf, withWorkers } from '../../../bench/servers/node-usage.ts';
+import { withRunScope } from '../../../bench/support/run-scope.ts';
+import { requireBuild } from '../../../bench/support/servers/cluster.ts';
+import {
+  exitedChildrenCpuMs,
+  usageOf,
+  withWorkers,
+} from '../../../bench/support/servers/node-usage.ts';
 import { sleep } from '../../../src/runtime/clock.ts';
 import { type CommandOptions, type Input, type Probe, type ProbeScope, titleOf } from './probe.ts';
 import type { Login, Stage } from './stage.ts';

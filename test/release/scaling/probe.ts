@@ -1,6 +1,6 @@
 /** What a probe of `npm run bench:scaling` declares, and what it is given to run. */
 
-import type { RunScope } from '../../../bench/framework/run-scope.ts';
+import type { RunScope } from '../../../bench/support/run-scope.ts';
 import type { QuorateClient } from '../../../src/client/index.ts';
 import type { Library } from './library.ts';
 import type { Stage } from './stage.ts';

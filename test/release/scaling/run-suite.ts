@@ -1,5 +1,5 @@
 /** Runs the probes of one suite at each size, and reports their results. */
-import { withRunScope } from '../../../bench/framework/run-scope.ts';
+import { withRunScope } from '../../../bench/support/run-scope.ts';
 import { measure, measureIdleRate } from './measure.ts';
 import { type Probe, type Suite, sizeAt } from './probe.ts';
 import { Stage, type StageOptions } from './stage.ts';

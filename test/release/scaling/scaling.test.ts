@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
-import { thisBuild } from '../../../bench/servers/cluster.ts';
+import { thisBuild } from '../../../bench/support/servers/cluster.ts';
 import { allCommands } from '../../../src/cli/all-commands.ts';
 import { QuorateClient } from '../../../src/client/index.ts';
 import { silentLogger } from '../../../src/runtime/logger.ts';

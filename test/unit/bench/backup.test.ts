@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { stepsToRun, summarizeSteps } from '../../../bench/scenarios/backup-plan.ts';
+import { stepsToRun, summarizeSteps } from '../../../bench/backup/backup-plan.ts';
 
 describe('the backup benchmark', () => {
   it('adds only the steps that produce missing input', () => {

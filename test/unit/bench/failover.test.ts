@@ -1,7 +1,7 @@
 /** The figures of the failover benchmark. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { outageOf, windowMs } from '../../../bench/scenarios/outage.ts';
+import { outageOf, windowMs } from '../../../bench/failover/outage.ts';
 
 describe('the failover benchmark', () => {
   const faultMs = 10_000;

@@ -1,7 +1,7 @@
 /** Parsing and validation of benchmark flags. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { readChoice, readNumbers, readRate } from '../../../bench/framework/flags.ts';
+import { readChoice, readNumbers, readRate } from '../../../bench/support/flags.ts';
 
 describe('the flags of the benchmarks', () => {
   it('accept lists of distinct numbers within bounds', () => {

@@ -1,9 +1,9 @@
 /** Load generation and measurement, in simulated time against clients with scripted latency. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { chooseKeys } from '../../../bench/load/key-choice.ts';
-import { runOpenLoop } from '../../../bench/scenarios/open-loop.ts';
-import { parseUsage } from '../../../bench/servers/node-usage.ts';
+import { chooseKeys } from '../../../bench/support/key-choice.ts';
+import { parseUsage } from '../../../bench/support/servers/node-usage.ts';
+import { runOpenLoop } from '../../../bench/transfer/open-loop.ts';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { LatencyHistogram } from '../../../src/cli/bench/latency-histogram.ts';
 import { Load, type LoadClient } from '../../../src/cli/bench/load.ts';

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { median, medianOf } from '../../../bench/framework/median.ts';
-import { type Figures, measure, ratioTo, summarize } from '../../../bench/get-put/measure.ts';
+import { type Figures, measure, ratioTo, summarize } from '../../../bench/support/measure.ts';
+import { median, medianOf } from '../../../bench/support/median.ts';
 
 function figures(callsPerSecond: number, p99Ms = 1, errors: Record<string, number> = {}): Figures {
   return { answers: callsPerSecond * 2, callsPerSecond, p99Ms, errors, wrong: 0 };

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { isOnPath } from '../../support/requirements.ts';
 
-const main = fileURLToPath(new URL('../../../bench/sessions-main.js', import.meta.url));
+const main = fileURLToPath(new URL('../../../bench/sessions/main.js', import.meta.url));
 const run = (env: NodeJS.ProcessEnv) =>
   promisify(execFile)(process.execPath, [main, '--seconds=0.1', '--rounds=1'], { env });
 

@@ -1,16 +1,16 @@
 /** Operation mixes, ratios and reports of the workloads benchmark. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { parseVariant } from '../../../bench/framework/flags.ts';
-import { markdownTable } from '../../../bench/framework/markdown-table.ts';
-import { mainThreadCpuMsOf, usageOf } from '../../../bench/servers/node-usage.ts';
+import { parseVariant } from '../../../bench/support/flags.ts';
+import { markdownTable } from '../../../bench/support/markdown-table.ts';
+import { mainThreadCpuMsOf, usageOf } from '../../../bench/support/servers/node-usage.ts';
+import { jsonValue, textValue, value } from '../../../bench/support/values.ts';
 import { drawChart } from '../../../bench/workloads/chart.ts';
 import { retryUntilApplied } from '../../../bench/workloads/compare-and-set.ts';
 import { measureTurns } from '../../../bench/workloads/measure-turns.ts';
 import { workloadClient } from '../../../bench/workloads/node-driver.ts';
 import { formatWorkloads, workloadResults } from '../../../bench/workloads/report.ts';
 import { type Scenario, scenariosOf } from '../../../bench/workloads/scenarios.ts';
-import { jsonValue, textValue, value } from '../../../bench/workloads/values.ts';
 import { defaultWorkloadNames, workloads } from '../../../bench/workloads/workload.ts';
 import { benchKey } from '../../../src/cli/bench/load.ts';
 import { skipWithoutLinux } from '../../support/requirements.ts';
