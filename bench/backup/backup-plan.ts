@@ -1,4 +1,4 @@
-/** Decides which steps `npm run bench:backup` runs, and summarizes their samples. */
+/** Decides which steps `npm run bench -- backup` runs, and summarizes their samples. */
 import { median, medianOf } from '../support/median.ts';
 
 export const stepNames = ['import', 'export', 'verify', 'restore'] as const;

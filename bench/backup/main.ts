@@ -1,4 +1,4 @@
-/** The command line of `npm run bench:backup`; see {@link help}. */
+/** Times import, export, verification and restore. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createWriteStream, existsSync, mkdtempSync, rmSync } from 'node:fs';
@@ -25,7 +25,7 @@ import {
 } from './backup-plan.ts';
 import { overwriteKeys } from './overwrite-keys.ts';
 
-const help = `npm run bench:backup -- [options]: measures import and export on three durable nodes
+const help = `npm run bench -- backup [options]: measures import and export on three durable nodes
 
 For each size it imports a CSV file, exports the cluster, verifies the export and restores it into a
 new cluster. Values have 100 bytes, and the CLI has a 256 MB heap. Memory is peak anonymous RSS.

@@ -1,4 +1,4 @@
-/** The command line of `npm run bench:churn`; see {@link help}. */
+/** Measures memory and disk use under a steady stream of short-lived keys. */
 
 import { randomUUID } from 'node:crypto';
 import { type Column, layOut } from '../../src/cli/bench/columns.ts';
@@ -14,7 +14,7 @@ import { type Cluster, startCluster } from '../support/servers/cluster.ts';
 import { usageOf } from '../support/servers/node-usage.ts';
 import { connectClient } from '../support/stores/typed-client.ts';
 
-const help = `npm run bench:churn -- [options]: measures memory and disk use under a steady stream of short-lived keys
+const help = `npm run bench -- churn [options]: measures memory and disk use under a steady stream of short-lived keys
 
   --rate N      new keys per second, or a percentage of the peak rate, such as 70%; 70%
   --minutes N   duration; 60

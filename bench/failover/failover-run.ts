@@ -1,4 +1,4 @@
-/** Runs the workloads of `npm run bench:failover` together, and fails the store's primary node. */
+/** Runs the workloads of `npm run bench -- failover` together, and fails the store's primary node. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { QuorateError } from '../../src/base/quorate-error.ts';

@@ -1,4 +1,4 @@
-/** The command line of `npm run bench:failover`; see {@link help}. */
+/** Compares the pause after a node failure with etcd's. */
 
 import type { Column } from '../../src/cli/bench/columns.ts';
 import { readWholeNumber } from '../../src/cli/framework/readers.ts';
@@ -18,7 +18,7 @@ import {
 } from './failover-run.ts';
 import { type Outage, windowMs } from './outage.ts';
 
-const help = `npm run bench:failover -- [options]: compares the pause after a node failure with etcd's
+const help = `npm run bench -- failover [options]: compares the pause after a node failure with etcd's
 
   --faults A,B     freeze (SIGSTOP), kill (SIGKILL); both
   --rounds N       measurements per store and fault, each with a new cluster; 2

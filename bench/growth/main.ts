@@ -1,4 +1,4 @@
-/** The command line of `npm run bench:growth`; see {@link help}. */
+/** Measures gets, puts and restarts with more keys, more nodes and larger values. */
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { ClusterBench, keyCallsOf, loadStatsOf } from '../../src/cli/bench/cluster-bench.ts';
 import { type Column, formatErrors, layOut } from '../../src/cli/bench/columns.ts';
@@ -16,7 +16,7 @@ import { type Cluster, startCluster } from '../support/servers/cluster.ts';
 import { usageOf } from '../support/servers/node-usage.ts';
 import { connectClient } from '../support/stores/typed-client.ts';
 
-const help = `npm run bench:growth -- [options]: measures gets and puts on durable clusters of different sizes
+const help = `npm run bench -- growth [options]: measures gets and puts on durable clusters of different sizes
 
 Each number is one run, in which the other two sizes are 1,000 keys, 4 nodes or 100-byte values.
 

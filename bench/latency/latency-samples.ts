@@ -1,4 +1,4 @@
-/** Times single sequential calls for `npm run bench:latency`. */
+/** Times single sequential calls for `npm run bench -- latency`. */
 
 import { sleep } from '../../src/runtime/clock.ts';
 import { drawId } from '../../src/runtime/random.ts';

@@ -1,4 +1,4 @@
-/** The command line of `npm run bench:latency`; see {@link help}. */
+/** Compares the latency of single calls with etcd's, with a delay between nodes. */
 
 import type { Column } from '../../src/cli/bench/columns.ts';
 import { usageError } from '../../src/cli/framework/exit-code.ts';
@@ -19,7 +19,7 @@ import {
   warmUp,
 } from './latency-samples.ts';
 
-const help = `npm run bench:latency -- [options]: compares the latency of single calls with etcd's
+const help = `npm run bench -- latency [options]: compares the latency of single calls with etcd's
 
   --round-trip-ms N  delay added to each round trip between nodes; an even number; 2
   --samples N        calls per figure, preferably a multiple of 9; 90

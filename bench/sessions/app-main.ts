@@ -1,5 +1,5 @@
 /**
- * The web application of `npm run bench:sessions`, in its own process. It keeps its sessions at a
+ * The web application of `npm run bench -- sessions`, in its own process. It keeps its sessions at a
  * `quorate://` or `redis://` URL, and has one route for each kind of request.
  *
  *     node dist/bench/sessions/app-main.js PORT URL

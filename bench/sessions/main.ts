@@ -1,4 +1,4 @@
-/** The command line of `npm run bench:sessions`; see {@link help}. */
+/** Compares express-session on Quorate and on Redis. */
 import { once } from 'node:events';
 import { Agent, get, type IncomingMessage } from 'node:http';
 import { resolve as resolvePath } from 'node:path';
@@ -25,7 +25,7 @@ import { requireBuild, startCluster } from '../support/servers/cluster.ts';
 import { ServerProcess } from '../support/servers/server-process.ts';
 import { startRedis } from './redis-server.ts';
 
-const help = `npm run bench:sessions -- [options]: compares express-session on Quorate and on Redis
+const help = `npm run bench -- sessions [options]: compares express-session on Quorate and on Redis
 
   --callers N     concurrent HTTP requests, each with its own 1 KiB session; 16
   --rounds N      rounds, in alternating order, after three that warm up; 5

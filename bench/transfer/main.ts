@@ -1,4 +1,4 @@
-/** The command line of `npm run bench:transfer`; see {@link help}. */
+/** Times the join and the rebuild of a node, and a join's effect on clients. */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -20,15 +20,15 @@ import { fill, keysMax } from '../workloads/driver.ts';
 import { nodeDriver } from '../workloads/node-driver.ts';
 import { joinUnderLoad, type LoadPhase, loadColumns } from './transfer-load.ts';
 
-const help = `npm run bench:transfer -- [options]: times bulk transfers on four durable nodes
+const help = `npm run bench -- transfer [options]: times bulk transfers on four durable nodes
 
   --baseline DIR   also measure this built checkout
   --keys N         keys in the cluster, with values of 100 bytes; 1000000
   --transfers A,B  import (an export, into a new cluster), rebuild (one node), join (a fifth node); all
   --rate N[%]      measure only the join, and its effect on clients, under this many QUORUM calls per
                    second: half gets, half puts. A percentage is relative to this build's median
-                   throughput with 64 concurrent callers. The baseline gets the same rate, so use
-                   bench:workloads to compare throughput. Without --rate, the cluster is idle
+                   throughput with 64 concurrent callers. The baseline gets the same rate, so compare
+                   throughput with the workloads benchmark. Without --rate, the cluster is idle
   --seconds N      with --rate, how long to measure before and after the join; 20
   --json           print the result as JSON
 

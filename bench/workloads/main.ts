@@ -1,4 +1,4 @@
-/** The command line of `npm run bench:workloads`; see {@link help}. */
+/** Compares the throughput and CPU time of many kinds of calls with etcd's. */
 
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,7 +15,7 @@ import { clientNames, defaultWorkloadNames, workloadNames, workloads } from './w
 
 const workloadLines = workloadNames.map((name) => `  ${name.padEnd(19)}${workloads[name].title}`);
 
-const help = `npm run bench:workloads -- [options]: compares builds of Quorate with etcd, in one table
+const help = `npm run bench -- workloads [options]: compares builds of Quorate with etcd, in one table
 
   --table            measure the rows of docs/reference/performance.md, in about 15 minutes; replaces
                      --workloads, --callers and --clients

@@ -1,4 +1,4 @@
-// Load generator for `npm run bench:workloads`, based on grpc-go.
+// Load generator for `npm run bench -- workloads`, based on grpc-go.
 // It reads JSON jobs from stdin and writes one JSON result per line to stdout.
 package main
 

@@ -1,4 +1,4 @@
-/** Smoke tests for `npm run bench` and the `npm run bench:*` programs. */
+/** Smoke tests for the programs of `npm run bench`. */
 
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';

@@ -1,8 +1,9 @@
-/** Runs the Dockerfile's steps, then each check in network, mount and PID namespaces of its own. */
+/** Checks the image, the Compose file and the Helm chart. */
 import { spawnSync } from 'node:child_process';
 import { chmodSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryFolder } from '../../support/processes.ts';
+import { readArguments } from '../read-arguments.ts';
 import { buildImage } from './image.ts';
 
 const controlPlaneTools = ['helm', 'kubectl', 'kube-apiserver', 'etcd', 'curl'];
@@ -13,17 +14,24 @@ const toolsOfCheck: Record<string, readonly string[]> = {
   controller: [...controlPlaneTools, 'kube-controller-manager', 'setpriv'],
   pods: ['helm', 'curl', 'setpriv'],
 };
-const checks = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(toolsOfCheck);
+const allChecks = Object.keys(toolsOfCheck);
+
+const help = `npm run test:release -- deploy [CHECK...]: checks the image, the Compose file and the Helm chart
+
+Runs the Dockerfile's steps, then each check in network, mount and PID namespaces of its own. Without
+arguments, all checks run. They need root, ip, unshare and these tools on the PATH:
+
+${allChecks.map((check) => `  ${check.padEnd(12)}${toolsOfCheck[check]?.join(', ')}\n`).join('')}`;
+
+const chosen = readArguments(help, allChecks);
+const checks = chosen.length > 0 ? chosen : allChecks;
 
 function fail(message: string): never {
-  process.stderr.write(`test:deploy: ${message}\n`);
+  process.stderr.write(`deploy: ${message}\n`);
   process.exit(2);
 }
 
-const tools = checks.flatMap(
-  (check) =>
-    toolsOfCheck[check] ?? fail(`no check "${check}"; use ${Object.keys(toolsOfCheck).join(', ')}`),
-);
+const tools = checks.flatMap((check) => toolsOfCheck[check] ?? []);
 const missing = [...new Set(['ip', 'unshare', ...tools])].filter(
   (tool) => spawnSync('sh', ['-c', 'command -v "$0"', tool]).status !== 0,
 );

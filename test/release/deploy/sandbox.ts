@@ -11,7 +11,7 @@ import { temporaryFolder, until } from '../../support/processes.ts';
 import type { Image } from './image.ts';
 
 export const image: Image = JSON.parse(
-  process.env['DEPLOY_IMAGE'] ?? assert.fail('run this file with npm run test:deploy'),
+  process.env['DEPLOY_IMAGE'] ?? assert.fail('run this file with npm run test:release -- deploy'),
 );
 export const scratch = temporaryFolder().path;
 export const hostsFile = join(scratch, 'hosts');

@@ -1,4 +1,4 @@
-/** `npm run test:examples`: tests the examples that download their own dependencies. Needs Python and Go. */
+/** Tests the Python, Go and OpenTelemetry examples. */
 import assert from 'node:assert/strict';
 import { cpSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,12 +8,18 @@ import { checkout, outputOf } from '../../support/cli/installation.ts';
 import { samplesOf } from '../../support/docs/page-samples.ts';
 import { startCluster, temporaryFolder } from '../../support/processes.ts';
 import { skipWithoutLinux } from '../../support/requirements.ts';
+import { readArguments } from '../read-arguments.ts';
 import { checkFailover } from './failover.ts';
 import type { ProgramCommand } from './jobs-program.ts';
 import { checkContention } from './lock-contention.ts';
 import { checkFreezes } from './lock-freezes.ts';
 import { checkPipeline } from './pipeline.ts';
 import { checkMistakes, checkSecuredFailover } from './security.ts';
+
+readArguments(`npm run test:release -- examples: tests the examples that download their own dependencies
+
+Needs Python, Go and access to their package registries and to npm's.
+`);
 
 const folder = temporaryFolder();
 after(() => folder.remove());

@@ -1,4 +1,4 @@
-/** The command line of `npm run bench:limits`; see {@link help}. */
+/** Checks that nodes serve or promptly refuse requests at each documented limit. */
 import { existsSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
@@ -16,7 +16,7 @@ import { watchProbes } from './watch-probes.ts';
 
 const probes: readonly Probe[] = [...requestProbes, ...dataProbes, ...watchProbes, ...lockProbes];
 
-const help = `npm run bench:limits -- [options]: drives three durable nodes to the limits in docs/reference/limits.md
+const help = `npm run test:release -- limits [options]: drives three durable nodes to the limits in docs/reference/limits.md
 
 Each request must work or be refused within 2 s, and no node may die or be declared down. With default
 heaps, requests within the limits must work. Exits with 1 if a probe fails. Memory is peak anonymous RSS.

@@ -1,4 +1,4 @@
-/** The command line of `npm run bench:scaling`; see {@link help}. */
+/** Checks that CPU time and memory grow at most in proportion to the input. */
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { describeMachine } from '../../../bench/support/machine.ts';
@@ -16,7 +16,7 @@ import { isFailed, type Result, runSuite } from './run-suite.ts';
 import { allProbes, suites } from './suites.ts';
 import { type Growth, mebibyte, memoryGrowthMebibytesMax, ratioMax } from './verdict.ts';
 
-const help = `npm run bench:scaling -- [options]: runs each operation on a usual input and on one ten times as large
+const help = `npm run test:release -- scaling [options]: runs each operation on a usual input and on one ten times as large
 
 Exits with 1 if a result is wrong, if the CPU time grows over ${ratioMax} times, or if the memory of a streaming
 job grows by over ${memoryGrowthMebibytesMax} MiB, unless the probe states a reason. Needs Linux.
@@ -53,7 +53,7 @@ const columns: readonly Column<Result>[] = [
 const notes = `- Pairs of figures are for the usual and the tenfold input.
 - CPU time excludes the caller's cost for a tiny input, and the nodes' cost when idle. A ratio's divisor is at least the measurement's noise.
 - Memory is the peak private resident memory of the largest process. Nodes keep some from earlier probes.
-- The benchmark itself makes the gRPC and HTTP calls, so only the nodes are judged there.
+- The check itself makes the gRPC and HTTP calls, so only the nodes are judged there.
 - Machine: ${describeMachine()}.`;
 
 function formatPair(usual: number, large: number): string | undefined {
@@ -80,7 +80,7 @@ await runMain(help, options, async (values, { signal }) => {
   const port = readWholeNumber(values.port, '--port', 1_024, 50_000);
   const build = resolve(values.build);
   requireBuild(build);
-  if (!existsSync('/proc/self/stat')) throw usageError('this benchmark needs the /proc of Linux');
+  if (!existsSync('/proc/self/stat')) throw usageError('this check needs the /proc of Linux');
   const sized = { ...suites, nodes: nodeSuite(readWholeNumber(values.nodes, '--nodes', 1, 3)) };
   const chosen = Object.values<Suite>(sized)
     .flatMap(({ probes }) => probes)

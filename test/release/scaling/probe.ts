@@ -1,4 +1,4 @@
-/** What a probe of `npm run bench:scaling` declares, and what it is given to run. */
+/** What a probe of `npm run test:release -- scaling` declares, and what it is given to run. */
 
 import type { RunScope } from '../../../bench/support/run-scope.ts';
 import type { QuorateClient } from '../../../src/client/index.ts';

@@ -29,7 +29,7 @@ async function clientOperations(): Promise<readonly string[]> {
   return [...members, ...adapterFunctions];
 }
 
-describe('the probes of bench:scaling', () => {
+describe('the probes of the scaling check', () => {
   it('time every command, client method, RPC and route whose input can grow', async () => {
     const components = { engine: { handlers: {} }, logger: silentLogger, metrics: {} };
     const operations = [
@@ -51,7 +51,7 @@ describe('the probes of bench:scaling', () => {
   });
 });
 
-describe('the verdict of bench:scaling', () => {
+describe('the verdict of the scaling check', () => {
   const quiet: Sample = {
     callerCpuMs: 0,
     callerBytes: 0,

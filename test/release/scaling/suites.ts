@@ -1,4 +1,4 @@
-/** All probes of `npm run bench:scaling`, and the operations that need none. */
+/** All probes of `npm run test:release -- scaling`, and the operations that need none. */
 import { grantSuite, userSuite } from './access-probes.ts';
 import { adapterSuite } from './adapter-probes.ts';
 import { fileSuite } from './file-probes.ts';

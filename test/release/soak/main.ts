@@ -1,4 +1,4 @@
-/** The command line of `npm run soak`. */
+/** Runs an application workload before, during and after the failure of a node. */
 import { parseArgs } from 'node:util';
 import { parseDuration } from '../../../src/model/duration.ts';
 import { disableFastApiCalls } from '../../../src/runtime/fast-api-calls.ts';
@@ -6,7 +6,7 @@ import { freePorts } from '../../support/processes.ts';
 import { Deployment, nodeNames } from './deployment.ts';
 import { SoakRun } from './soak-run.ts';
 
-const help = `npm run soak -- [options]
+const help = `npm run test:release -- soak [options]
 
 Runs the example web service, counters, locks, a leader, mirrors and paused watches on three nodes
 with default flags, in three phases: healthy; one node dead and the survivors restarted once;

@@ -1,4 +1,4 @@
-/** Smoke test of `npm run bench:sessions`. */
+/** Smoke test of `npm run bench -- sessions`. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { describe, it } from 'node:test';
@@ -10,7 +10,7 @@ const main = fileURLToPath(new URL('../../../bench/sessions/main.js', import.met
 const run = (env: NodeJS.ProcessEnv) =>
   promisify(execFile)(process.execPath, [main, '--seconds=0.1', '--rounds=1'], { env });
 
-describe('npm run bench:sessions', () => {
+describe('npm run bench -- sessions', () => {
   const skip = !isOnPath('redis-server') && 'needs redis-server';
 
   it('measures each kind of request on both stores', { skip }, async () => {
