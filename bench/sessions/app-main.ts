@@ -1,23 +1,25 @@
 /**
  * The web application of `npm run bench -- sessions`, in its own process. It keeps its sessions at a
- * `quorate://` or `redis://` URL, and has one route for each kind of request.
+ * `quorate://` or `redis://` URL, and has one route for each kind of request. It takes
+ * Quorate's client from the built checkout in BUILD.
  *
- *     node dist/bench/sessions/app-main.js PORT URL
+ *     node dist/bench/sessions/app-main.js PORT URL BUILD
  */
 import { RedisStore } from 'connect-redis';
 import express, { type Request, type RequestHandler } from 'express';
 import session from 'express-session';
 import { createClient } from 'redis';
-import { sessionStore } from '../../src/client/adapters/express-session.ts';
-import { QuorateClient } from '../../src/client/index.ts';
+import type * as Adapter from '../../src/client/adapters/express-session.ts';
+import type * as Client from '../../src/client/index.ts';
 import { host } from '../../src/testing/free-ports.ts';
+import { importFrom } from '../support/stores/typed-client.ts';
 
 interface Visitor {
   visits?: number;
   profile?: string;
 }
 
-const [port, url = ''] = process.argv.slice(2);
+const [port, url = '', build = ''] = process.argv.slice(2);
 const sessionBytes = 1_024;
 
 /** Returns a store with the default settings, and one that skips touches. */
@@ -26,6 +28,8 @@ async function connectStores(): Promise<readonly [session.Store, session.Store]>
     const client = await createClient({ url }).connect();
     return [new RedisStore({ client }), new RedisStore({ client, disableTouch: true })];
   }
+  const { QuorateClient } = await importFrom<typeof Client>(build, 'quorate/client');
+  const { sessionStore } = await importFrom<typeof Adapter>(build, 'quorate/express-session');
   const client = await QuorateClient.connect(url);
   return [sessionStore(session, client), sessionStore(session, client, { touchAfterMs: 60_000 })];
 }

@@ -1,7 +1,6 @@
 /** Compares express-session on Quorate and on Redis. */
 import { once } from 'node:events';
 import { Agent, get, type IncomingMessage } from 'node:http';
-import { resolve as resolvePath } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { loadStatsOf } from '../../src/cli/bench/cluster-bench.ts';
 import { Load } from '../../src/cli/bench/load.ts';
@@ -21,7 +20,7 @@ import {
 } from '../support/measure.ts';
 import { runMain } from '../support/run-main.ts';
 import type { RunScope } from '../support/run-scope.ts';
-import { requireBuild, startCluster } from '../support/servers/cluster.ts';
+import { requireBuild, startCluster, thisBuild } from '../support/servers/cluster.ts';
 import { ServerProcess } from '../support/servers/server-process.ts';
 import { startRedis } from './redis-server.ts';
 
@@ -63,7 +62,6 @@ const patterns: readonly Pattern[] = [
 const idleMsMin = 1_200;
 /** Node.js keeps optimizing the nodes' code: session renewals get faster for about 14 s of load. */
 const warmUpRounds = 3;
-const ownBuild = fileURLToPath(new URL('../../..', import.meta.url));
 
 interface Phase {
   readonly pattern: Pattern;
@@ -87,8 +85,8 @@ await runMain(help, options, async (values, scope) => {
   const { addresses } = await startCluster(scope, { nodes: 3 });
   const url = `quorate://${addresses.join(',')}`;
   const [onQuorate, onRedis, ...baselines] = await Promise.all([
-    startApp(scope, 'Quorate', url, ownBuild),
-    startApp(scope, 'Redis', redis.url, ownBuild),
+    startApp(scope, 'Quorate', url, thisBuild),
+    startApp(scope, 'Redis', redis.url, thisBuild),
     ...builds.map((build) => startApp(scope, build, url, build)),
   ]);
   const phases = patterns.flatMap((pattern) => {
@@ -116,13 +114,13 @@ Quorate: three nodes at QUORUM. Redis ${redis.version}: one server without repli
 Touch skipped: with \`touchAfterMs\`, Quorate renews a session at most once a minute; with \`disableTouch\`, a read never renews it on Redis.`;
 });
 
-/** Starts the application of a checkout on a store. */
+/** Starts the application on a store, with the client of a built checkout. */
 async function startApp(scope: RunScope, store: string, url: string, build: string): Promise<App> {
   const [port] = await freePorts(1);
-  const program = resolvePath(build, 'dist/bench/sessions/app-main.js');
+  const program = fileURLToPath(new URL('./app-main.js', import.meta.url));
   const server = new ServerProcess({
     name: `the application on ${store}`,
-    args: [program, String(port), url],
+    args: [program, String(port), url, build],
     onLog: (line) => say(`${store} | ${line}`),
   });
   scope.defer(() => server.kill());

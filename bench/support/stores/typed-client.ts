@@ -12,16 +12,22 @@ interface ClientOptions {
   readonly certificates?: Certificates | undefined;
 }
 
+/** Imports an entry point of a built checkout. Builds differ in layout, so its exports locate the file. */
+export function importFrom<Module>(build: string, entryPoint: string): Promise<Module> {
+  const require = createRequire(resolve(build, 'package.json'));
+  return import(pathToFileURL(require.resolve(entryPoint)).href);
+}
+
 /** Connects a typed client to all nodes. It is closed when the scope ends. @throws QuorateError */
 export async function connectClient(
   scope: RunScope,
   { addresses }: Cluster,
   { build = thisBuild, certificates }: ClientOptions = {},
 ): Promise<QuorateClient> {
-  // Builds differ in layout, so the client is located through the package's exports.
-  const require = createRequire(resolve(build, 'package.json'));
-  const url = pathToFileURL(require.resolve('quorate/client'));
-  const library: { QuorateClient: typeof QuorateClient } = await import(url.href);
+  const library = await importFrom<{ QuorateClient: typeof QuorateClient }>(
+    build,
+    'quorate/client',
+  );
   const client = await library.QuorateClient.connect(`quorate://${addresses.join(',')}`, {
     ...(certificates && { certificate: certificates.client }),
   });
