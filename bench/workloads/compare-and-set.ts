@@ -1,11 +1,10 @@
 /** Compare-and-set loops for both stores. One operation lasts until its write is applied. */
-import { createRequire } from 'node:module';
 import { type ChannelCredentials, Client } from '@grpc/grpc-js';
-import { loadSync, type ServiceDefinition } from '@grpc/proto-loader';
 import type { ITxnResponse } from 'etcd3';
 import type { QuorateClient } from '../../src/client/index.ts';
 import { channelOptions } from '../../src/client/transport/channel.ts';
 import type { RunScope } from '../support/run-scope.ts';
+import { etcdMethods } from '../support/stores/etcd-methods.ts';
 import { value } from '../support/values.ts';
 import type { Contender } from './driver.ts';
 
@@ -46,9 +45,7 @@ export function etcdCompareAndSet(
   leader: string,
   credentials: ChannelCredentials,
 ): CompareAndSet {
-  const proto = createRequire(import.meta.url).resolve('etcd3/proto/rpc.proto');
-  const service = loadSync(proto, { keepCase: true, longs: String })['etcdserverpb.KV'];
-  const txn = (service as ServiceDefinition)['Txn'] as ServiceDefinition[string];
+  const txn = etcdMethods.transaction;
   const client = new Client(leader, credentials, channelOptions);
   defer(() => client.close());
   const valueBytes = Buffer.from(value);
