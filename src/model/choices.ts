@@ -2,11 +2,11 @@ import { QuorateError } from '../base/quorate-error.ts';
 import { quote } from '../base/quote.ts';
 import { type ConsistencyLevel, consistencyLevels } from './consistency-level.ts';
 import { partitionerNames } from './partitioner.ts';
-import { type RepairMode, repairModes } from './repair-mode.ts';
+import { repairModes } from './repair-mode.ts';
 
 /** Flags whose value is one of a few words, in any case and with any word separator. */
 
-export { type ConsistencyLevel, consistencyLevels, type RepairMode };
+export { type ConsistencyLevel, consistencyLevels };
 
 /** @throws QuorateError CONFIGURATION that lists the words. */
 export function parseChoice<Word extends string>(
