@@ -9,7 +9,10 @@ export type TextOrBytes = string | Uint8Array;
 /** The key type of results. Widens a literal type such as `'user:'` to `string`. */
 export type ResultKey<Given extends TextOrBytes> = Given extends string ? string : Uint8Array;
 
-/** A list or a watch. Leaving a `for await` loop closes it, and so does `await using`. */
+/**
+ * A list or a watch. Leaving a `for await` loop closes it. If you call `next()` yourself, declare it
+ * with `await using`.
+ */
 export interface ClosableIterable<Item> extends AsyncIterable<Item>, AsyncDisposable {}
 
 /** Selects the keys to list; all keys by default. Keys are ordered by their bytes. */
