@@ -32,6 +32,8 @@ export interface CapacityLimits {
   readonly latchWaitersMax: number;
   /** Pending proposals of a replica. They come from writes in progress and failed coordinators. */
   readonly proposalsMax: number;
+  /** Keys with an intent on a replica. This exceeds its share of the keys that the coordinators admit. */
+  readonly intentsMax: number;
   readonly readRepairsInFlightMax: number;
   /** Keys that read repair has queued for, or is comparing with, one replica. */
   readonly comparedKeysMax: number;
@@ -68,6 +70,7 @@ export const defaultCapacity: CapacityLimits = {
   waitingWriteShareBytes,
   latchWaitersMax: 1_024,
   proposalsMax: 10_000,
+  intentsMax: 4 * requestsInFlightMax,
   readRepairsInFlightMax: 256,
   comparedKeysMax: 4_096,
   cachedBallotsMax: 4_096,

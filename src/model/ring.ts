@@ -25,6 +25,7 @@ export interface RingInit {
   /** The addresses of all nodes, including those that own no tokens. */
   readonly addresses?: readonly NodeAddress[];
   readonly versionBaseline?: bigint;
+  readonly hasTransactions?: boolean;
   readonly zones?: Zones;
 }
 
@@ -93,6 +94,8 @@ export interface RingKeeper extends RingView {
    * and has therefore served no request.
    */
   setBaseline(versionBaseline: bigint): Promise<void>;
+  /** Durably enables transactions, after which no earlier release opens the data directory. */
+  enableTransactions(): void;
   /** Subscribes to ring changes. Listeners run in registration order. */
   onChange(listener: (ring: Ring, before: Ring) => void): void;
 }
@@ -125,6 +128,11 @@ export class Ring {
   readonly lastMove: number;
   /** The clock at which the cluster was created or restored, or 0; see `version-baseline.ts`. */
   readonly versionBaseline: bigint;
+  /**
+   * Whether transactions are enabled. That is never undone, so it needs no epoch of its own: a node adopts it
+   * from any ring that has it.
+   */
+  readonly hasTransactions: boolean;
   /** The zone labels; during a change, those from before it. */
   readonly zones: Zones;
   /** Caches {@link tokensHeld} by node. */
@@ -140,6 +148,7 @@ export class Ring {
     this.owners = init.owners;
     this.change = init.change;
     this.versionBaseline = init.versionBaseline ?? 0n;
+    this.hasTransactions = init.hasTransactions ?? false;
     this.zones = init.zones ?? noZones;
     this.addresses = init.addresses ?? [];
     const named = this.addresses.map(({ name }) => name);
@@ -265,6 +274,17 @@ export class Ring {
     }
     return ranges;
   }
+}
+
+/** What a peer is known to have of the ring. */
+export type KnownRing = Pick<Ring, 'epoch' | 'hasTransactions'>;
+
+/** What a peer has once it has received a ring; `undefined` if that ring would tell it nothing new. */
+export function afterReceiving(known: KnownRing, ring: Ring): KnownRing | undefined {
+  const isNew = ring.epoch > known.epoch || (ring.hasTransactions && !known.hasTransactions);
+  return isNew
+    ? { epoch: Math.max(known.epoch, ring.epoch), hasTransactions: ring.hasTransactions }
+    : undefined;
 }
 
 /** Consecutive tokens of one owner, both ends included. */

@@ -37,9 +37,10 @@ export const layerOrder: readonly string[] = [
   'server/coordinator/read-repair',
   'server/coordinator/plan',
   'server/coordinator/quorum',
-  'server/coordinator/list',
   'server/coordinator/cas',
   'server/coordinator/batch',
+  'server/transactions',
+  'server/coordinator/list',
   'server/coordinator',
   'server/watch',
   'server/locks',
@@ -77,7 +78,7 @@ export const layerOrder: readonly string[] = [
 ];
 
 const engine =
-  'server/(paxos|storage|membership|peers|replica|coordinator|watch|locks|hinted-handoff|repair|gc|topology|traffic)/';
+  'server/(paxos|storage|membership|peers|replica|coordinator|transactions|watch|locks|hinted-handoff|repair|gc|topology|traffic)/';
 const transport = '(generated|wire|tls)/';
 
 /** Lower layers that a path must not import either, as pairs of importer and target patterns. */
@@ -125,4 +126,4 @@ export const packageHomes: Record<string, readonly string[]> = {
 
 /** Paths in src/ that must be pure: no promises and no Node.js modules. */
 export const purePath =
-  /^(model|config|server\/(ring|protocol|paxos))\/|^server\/status\/[^/]+$|^server\/(coordinator|watch)\/.*(-core|replica-plan)\.ts$/;
+  /^(model|config|server\/(ring|protocol|paxos))\/|^server\/status\/[^/]+$|^server\/(coordinator|transactions|watch)\/.*(-core|replica-plan)\.ts$/;

@@ -140,7 +140,7 @@ export class SimulatedConnection implements Connection {
   get #handlers(): Handlers {
     const engine = this.#cluster.engine(this.#node);
     const reporting = reportingFailures(engine.parts.healthMonitor, {
-      ...keyHandlers(engine.parts.coordinator),
+      ...keyHandlers(engine.parts.coordinator, engine.parts.ring),
       ...rangeHandlers(engine.parts),
       ...lockHandlers(engine.parts.locks, () => ''),
       ...handlersOf(this.#cluster, this.#node),

@@ -35,7 +35,7 @@ export class NodeEngineService implements EngineService {
     const probe = new ReadinessProbe(components);
     this.relativeUnavailability = (level) => probe.check(level);
     const reporting = reportingFailures(components.healthMonitor, {
-      ...keyHandlers(components.coordinator),
+      ...keyHandlers(components.coordinator, components.ring),
       ...rangeHandlers(components),
       ...lockHandlers(components.locks, options.clusterId),
       ...clusterHandlers(components, options),

@@ -5,6 +5,7 @@ import type {
   ListEntriesResponse,
 } from '../../../generated/quorate/v1/cluster.ts';
 import { asBuffer, keyAfter } from '../../base/bytes.ts';
+import { isDecisionKey, isReservedKey, reservedKeys } from '../../model/decision-key.ts';
 import { isWithin, type KeyRange } from '../../model/key-range.ts';
 import type { RingView } from '../../model/ring.ts';
 import { clockToMs } from '../../model/version.ts';
@@ -41,7 +42,7 @@ export function* listEntries(
   snapshotClusterId: string | undefined,
   { retain }: StreamContext,
 ): Iterable<ListEntriesResponse> {
-  const { storage, ring } = components;
+  const { ring } = components;
   let remaining = request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit;
   let start: Uint8Array = request.pageToken;
   while (remaining > 0) {
@@ -50,13 +51,13 @@ export function* listEntries(
       components.snapshotTime.ms ??
       (snapshotClusterId ? estimateSnapshotTimeMs(components) : undefined);
     const limit = Math.min(remaining, sliceEntriesMax);
-    const slice = firstMessageOf(storage.range({ start, limit, bytesMax: sliceBytesMax }));
+    const slice = firstMessageOf(recordsFrom(components, start, limit, sliceBytesMax));
     // Each record is held twice: as it was read, and encoded.
     const bytesOf = ({ key, record }: KeyedRecord) =>
       2 * (recordBytes(key, record) + recordOverheadBytes);
     retain?.(new Retained(slice.reduce((sum, keyed) => sum + bytesOf(keyed), 0)));
     const last = slice.at(-1);
-    const next = last && firstKeyFrom(storage, keyAfter(last.key));
+    const next = last && recordsFrom(components, keyAfter(last.key), 1, 0)[0]?.key;
     const coverage = request.withCoverage
       ? { ...coverageOf(components, { start, end: next }), snapshotClusterId, snapshotTimeMs }
       : undefined;
@@ -69,8 +70,18 @@ export function* listEntries(
   }
 }
 
-function firstKeyFrom(storage: Storage, start: Uint8Array): Uint8Array | undefined {
-  return storage.range({ start, limit: 1, bytesMax: 0 })[0]?.key;
+/** The next records, without the decisions of transactions. The result is empty only at the end. */
+function recordsFrom(
+  { ring, storage }: ListEntriesComponents,
+  start: Uint8Array,
+  limit: number,
+  bytesMax: number,
+): readonly KeyedRecord[] {
+  const records = storage.range({ start, limit, bytesMax });
+  if (!ring.current.hasTransactions) return records;
+  const visible = records.filter(({ key }) => !isReservedKey(key));
+  if (visible.length > 0 || records.length === 0) return visible;
+  return storage.range({ start: reservedKeys.end ?? start, limit, bytesMax });
 }
 
 /**
@@ -89,7 +100,7 @@ function coverageOf(
     gcThresholdsMs: tokens.map((token) => clockToMs(gcThresholds.gcThresholdOf(token))),
     corruptKeys: storage.corrupt
       .keys()
-      .filter((key) => isWithin(key, range))
+      .filter((key) => isWithin(key, range) && !isDecisionKey(key))
       .map(asBuffer),
   };
 }

@@ -12,7 +12,10 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import type { Clock } from '../../runtime/clock.ts';
-import { type DirectoryIdentity, dataFormat } from '../storage/directory/directory-identity.ts';
+import {
+  type DirectoryIdentity,
+  transactionsFormat,
+} from '../storage/directory/directory-identity.ts';
 import { DirectoryLock } from '../storage/directory/directory-lock.ts';
 import { dataFileName, stateFileName } from '../storage/directory/files.ts';
 import { type ProbeResult, probe } from '../storage/directory/probe.ts';
@@ -84,7 +87,7 @@ export class MigrationDirectory {
     const file = join(this.path, dataFileName);
     if (!existsSync(file)) return false;
     const { format } = await this.identify(clock, file);
-    if (format > dataFormat) throw later(this.path);
+    if (format > transactionsFormat) throw later(this.path);
     if (format === 1 && this.#hasMovedSource) {
       throw migrationError(
         `${this.#originalsPath} holds the originals of an earlier migration: move it elsewhere first`,

@@ -40,6 +40,10 @@ export class MemoryDirectory {
       stateFile: this.#stateFile,
       ringFile: this.#ringFile,
       isRebuilding: false,
+      hasTransactions: false,
+      enableTransactions() {
+        Object.assign(this, { hasTransactions: true });
+      },
       finishRebuild: () => Promise.resolve(),
       close: () => tables.close(),
     };

@@ -8,7 +8,9 @@
  *
  * Any state can change to `stopped`.
  */
+
 import type { ClockReading } from '../../model/clock-reading.ts';
+import type { KnownRing } from '../../model/ring.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import type { FrameChannel, Hello, RequestFrame } from './codecs/frames.ts';
 
@@ -46,8 +48,8 @@ interface WelcomedStream extends Stream {
   welcome: Hello;
   /** The peer's latest data mark. */
   mark: bigint;
-  /** The highest ring epoch that the peer announced or was sent. */
-  peerEpoch: number;
+  /** The newest ring that the peer announced or was sent. */
+  peerRing: KnownRing;
   /** The ID of the next ping or request. */
   nextId: number;
   lastHeardMs: number;

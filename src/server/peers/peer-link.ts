@@ -9,6 +9,7 @@
 
 import { capacityOf } from '../../base/capacity-limits.ts';
 import type { RingKeeper } from '../../model/ring.ts';
+import { afterReceiving } from '../../model/ring.ts';
 import { readClock, type Timer } from '../../runtime/clock.ts';
 import { ConnectFailureLog } from '../../runtime/connect-failure-log.ts';
 import { FailureCauses } from '../../runtime/failure-causes.ts';
@@ -249,8 +250,10 @@ export class PeerLink {
   sendRingIfNewer(): void {
     const state = this.#state;
     const ring = this.#context.ring.current;
-    if (!isWelcomed(state) || ring.epoch <= state.peerEpoch || !this.#options.maySendRing()) return;
-    state.peerEpoch = ring.epoch;
+    if (!isWelcomed(state) || !this.#options.maySendRing()) return;
+    const peerRing = afterReceiving(state.peerRing, ring);
+    if (peerRing === undefined) return;
+    state.peerRing = peerRing;
     state.channel.send({ kind: 'ring', ring });
   }
 
@@ -379,7 +382,8 @@ export class PeerLink {
         : this.#wrongNode(welcome.node);
     this.#isPeerAtFault = refusal?.reason === 'data';
     if (refusal !== undefined) return this.#refuse(refusal);
-    const announced = { welcome, mark: welcome.data.marks.at(-1) ?? 0n, peerEpoch: welcome.epoch };
+    const peerRing = { epoch: welcome.epoch, hasTransactions: false };
+    const announced = { welcome, mark: welcome.data.marks.at(-1) ?? 0n, peerRing };
     if (state.name === 'met') this.#state = { ...state, ...announced };
     else {
       cancelTimers(state);

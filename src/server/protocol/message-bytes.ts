@@ -37,6 +37,8 @@ export function replyBytes(reply: ReplicaReply): number {
       return sumOf(reply.changes);
     case 'proposals':
       return sumOf(reply.proposals);
+    case 'intents':
+      return sumOf(reply.intents);
     case 'sample':
       return sumOf(
         trafficLists.flatMap((list) => reply[list].counts.map(({ name }) => ({ key: name }))),

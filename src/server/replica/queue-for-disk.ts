@@ -97,6 +97,8 @@ function mustWait(
       // A retry's prepare has a higher ballot. If it overtook the key's waiting accept, the replica would
       // reject that accept, and likewise each later one, so the write would never complete.
       return diskQueue.isOverloaded || waiting.hasAccept(request.key);
+    case 'intend':
+      return request.intent !== undefined && diskQueue.isOverloaded;
     case 'prepare-batch':
       return diskQueue.isOverloaded;
     case 'accept': {

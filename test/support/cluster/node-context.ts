@@ -6,7 +6,10 @@ import type { Clock } from '../../../src/runtime/clock.ts';
 import { silentLogger } from '../../../src/runtime/logger.ts';
 import type { NodeContext } from '../../../src/server/protocol/node-context.ts';
 import type { BootstrapProgress } from '../../../src/server/replica/replica-context.ts';
-import { DurableRing } from '../../../src/server/storage/state/durable-ring.ts';
+import {
+  DurableRing,
+  type TransactionFormat,
+} from '../../../src/server/storage/state/durable-ring.ts';
 import { MemoryStateFile } from '../../../src/server/storage/state/state-file.ts';
 import { noStoredRing } from '../../../src/server/storage/state/stored-ring.ts';
 import { DiskQueue } from '../../../src/server/storage/tables/disk-queue.ts';
@@ -22,9 +25,20 @@ export function ringOf(...nodes: readonly string[]): Ring {
   });
 }
 
+/** Creates the data format of a node whose ring is as given. */
+export function formatOf({ hasTransactions }: Ring): TransactionFormat {
+  const format = {
+    hasTransactions,
+    enableTransactions: () => {
+      format.hasTransactions = true;
+    },
+  };
+  return format;
+}
+
 /** Creates a ring store backed by memory. */
 export function keeperOf(ring: Ring): DurableRing {
-  return new DurableRing(new MemoryStateFile(noStoredRing), ring, fail);
+  return new DurableRing(new MemoryStateFile(noStoredRing), ring, fail, formatOf(ring));
 }
 
 /** Builds the component context for the first node of a ring. */

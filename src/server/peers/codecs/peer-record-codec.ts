@@ -2,7 +2,7 @@
 
 import { BinaryReader, type BinaryWriter } from '@bufbuild/protobuf/wire';
 import { Record_Kind } from '../../../../generated/quorate/internal/v1/peer.ts';
-import { isKeyLength, keyBytesMax, valueBytesMax } from '../../../base/limits.ts';
+import { isKeyLength, keyBytesMax, storedValueBytesMax } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { isRequestId } from '../../../model/attempt.ts';
 import { nodeNameAt } from '../../../model/node-names.ts';
@@ -92,7 +92,7 @@ export function readRecord(reader: PeerReader): VersionedValue {
     }
   }
   check(node !== '' && node.length <= nodeNameLengthMax, 'a version without a node');
-  check(value.length <= valueBytesMax, 'a value that is too long');
+  check(value.length <= storedValueBytesMax, 'a value that is too long');
   check(expireTimeMs <= Number.MAX_SAFE_INTEGER, 'an expiry time that is out of range');
   const stored = storedValue(kind, value, expireTimeMs);
   if (origin === undefined) return { version: { clock, node }, value: stored };

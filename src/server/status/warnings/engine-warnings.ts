@@ -1,12 +1,14 @@
 import type { NodeContext } from '../../protocol/node-context.ts';
 import type { HealthMonitor } from '../monitors/health-monitor.ts';
 import { type Warning, warningsOf } from '../warning.ts';
+import { type BlockedKeys, blockedKeysWarning } from './blocked-keys.ts';
 
 interface WarningSources {
   readonly context: Pick<NodeContext, 'failingTasks' | 'node'>;
   readonly parts: Record<'links' | 'splits', { warnings(): readonly string[] }> & {
     readonly clockMonitor: { isAlarming(): boolean };
     readonly healthMonitor: Pick<HealthMonitor, 'overloadWarnings' | 'diskLagWarnings'>;
+    readonly intentRecovery: { blocked(): readonly BlockedKeys[] };
     readonly storage: { readonly corrupt: { readonly size: number } };
   };
 }
@@ -14,7 +16,7 @@ interface WarningSources {
 /** The warnings of an engine that its peers cannot derive from its heartbeats. */
 export function engineWarnings({ context, parts }: WarningSources): readonly Warning[] {
   const { failingTasks, node } = context;
-  const { clockMonitor, healthMonitor, links, splits, storage } = parts;
+  const { clockMonitor, healthMonitor, intentRecovery, links, splits, storage } = parts;
   const named = (message: string): string => `${node}: ${message}`;
   const corrupt =
     storage.corrupt.size > 0 &&
@@ -25,6 +27,7 @@ export function engineWarnings({ context, parts }: WarningSources): readonly War
   return [
     ...warningsOf('blocked', links.warnings().map(named)),
     ...warningsOf('blocked', failingTasks?.messages(node) ?? []),
+    ...warningsOf('blocked', [blockedKeysWarning(node, intentRecovery.blocked())]),
     ...warningsOf('data', [...splits.warnings(), corrupt]),
     ...warningsOf('clock', [skew]),
     ...healthMonitor.overloadWarnings(),

@@ -28,7 +28,7 @@ import type { Random } from '../../../runtime/random.ts';
 import { LmdbTables } from '../tables/lmdb-tables.ts';
 import { flushFolder as fsyncPath, systemFileAccess } from '../tables/system-file-access.ts';
 import { collectRange, type Tables, tableNames } from '../tables/tables.ts';
-import { dataFormat } from './directory-identity.ts';
+import { dataFormat, transactionsFormat } from './directory-identity.ts';
 import { DirectoryLock } from './directory-lock.ts';
 import { dataFileName } from './files.ts';
 import { probe } from './probe.ts';
@@ -72,10 +72,10 @@ export async function compactDirectory(
     const { fault, identity } = await probe(path, components.clock);
     if (identity === undefined)
       throw refusal.corrupt(directory, `${dataFileName} ${fault ?? 'has no identity'}`);
-    if (identity.format !== dataFormat)
+    if (identity.format !== dataFormat && identity.format !== transactionsFormat)
       throw cannotCompact(
         directory,
-        `it has data format ${identity.format}, and this version compacts format ${dataFormat}`,
+        `it has data format ${identity.format}, and this version compacts formats ${dataFormat} and ${transactionsFormat}`,
       );
     const bytesBefore = statSync(path).size;
     await rewrite({ ...components, lock }, path, `${identity.dataId}.compacted`, options);

@@ -12,14 +12,14 @@ export class CorruptKeys {
   readonly #keys = new Set<string>();
   readonly #listeners: ((key: Uint8Array) => void)[] = [];
 
-  /** @param corruptProposals keys whose proposals failed their checksums at startup. */
-  constructor(tables: Tables, known: VersionCache, corruptProposals: readonly Uint8Array[]) {
+  /** @param corruptAtStartup keys whose proposals or intents failed their checksums. */
+  constructor(tables: Tables, known: VersionCache, corruptAtStartup: readonly Uint8Array[]) {
     this.#known = known;
     scanTable(tables, 'damaged', new Uint8Array(), ({ key }) => {
       this.#keys.add(bytesToMapKey(key));
       return true;
     });
-    for (const key of corruptProposals) this.#keys.add(bytesToMapKey(key));
+    for (const key of corruptAtStartup) this.#keys.add(bytesToMapKey(key));
   }
 
   get size(): number {

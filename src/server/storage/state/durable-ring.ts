@@ -1,4 +1,4 @@
-import type { QuorateError } from '../../../base/quorate-error.ts';
+import { QuorateError } from '../../../base/quorate-error.ts';
 import { Ring, type RingKeeper } from '../../../model/ring.ts';
 import { type ReplicaReply, refused } from '../../protocol/replica-messages.ts';
 import type { RingRequest } from '../../protocol/topology-messages.ts';
@@ -6,6 +6,13 @@ import { DurableState } from './durable-state.ts';
 import { voteOnRing } from './ring-vote.ts';
 import type { StateFile } from './state-file.ts';
 import { noStoredRing, type StoredRing } from './stored-ring.ts';
+
+/** The data format, which records whether transactions are enabled, so that earlier releases refuse the data. */
+export interface TransactionFormat {
+  readonly hasTransactions: boolean;
+  /** Durably raises the format. @throws StorageError */
+  enableTransactions(): void;
+}
 
 /**
  * Persists the current ring and this node's votes on the next. They have a preallocated file of
@@ -19,10 +26,19 @@ export class DurableRing implements RingKeeper {
   readonly #first: Ring;
   readonly #state: DurableState<StoredRing>;
   readonly #listeners: ((ring: Ring, before: Ring) => void)[] = [];
+  readonly #format: TransactionFormat;
+  readonly #onFailure: (error: QuorateError) => void;
   #current: Ring;
 
   /** @param first the cluster's initial ring. */
-  constructor(file: StateFile<StoredRing>, first: Ring, onFailure: (error: QuorateError) => void) {
+  constructor(
+    file: StateFile<StoredRing>,
+    first: Ring,
+    onFailure: (error: QuorateError) => void,
+    format: TransactionFormat,
+  ) {
+    this.#format = format;
+    this.#onFailure = onFailure;
     this.#first = first;
     this.#state = new DurableState(file, onFailure);
     this.#current = this.#ringIn(this.#state.durable);
@@ -37,6 +53,11 @@ export class DurableRing implements RingKeeper {
   }
 
   adopt(ring: Ring): Promise<void> | undefined {
+    try {
+      if (ring.hasTransactions) this.enableTransactions();
+    } catch (error: unknown) {
+      return Promise.reject(error);
+    }
     if (ring.epoch <= this.#current.epoch) return undefined;
     // The epoch is decided, so its acceptor state is obsolete.
     const after = ({ votesFrom }: StoredRing) => ({ ...noStoredRing, ring, votesFrom });
@@ -54,6 +75,18 @@ export class DurableRing implements RingKeeper {
       if (ring.epoch !== epoch) return stored;
       return { ...stored, ring: new Ring({ ...ring, versionBaseline }) };
     });
+    this.#publish();
+  }
+
+  enableTransactions(): void {
+    if (this.#format.hasTransactions) return;
+    try {
+      this.#format.enableTransactions();
+    } catch (error: unknown) {
+      // A node that continued could expose decisions, or write an export without them.
+      this.#onFailure(QuorateError.from(error));
+      throw error;
+    }
     this.#publish();
   }
 
@@ -102,16 +135,20 @@ export class DurableRing implements RingKeeper {
 
   /** Until the first ring change, the replicas file defines everything but the baseline. */
   #ringIn({ ring }: StoredRing): Ring {
-    if (ring === undefined) return this.#first;
-    if (ring.epoch > this.#first.epoch) return ring;
-    return new Ring({ ...this.#first, versionBaseline: ring.versionBaseline });
+    const { hasTransactions } = this.#format;
+    const isFirst = ring === undefined || ring.epoch <= this.#first.epoch;
+    const base = isFirst ? this.#first : ring;
+    const { versionBaseline } = ring ?? base;
+    const isSame =
+      base.versionBaseline === versionBaseline && base.hasTransactions === hasTransactions;
+    return isSame ? base : new Ring({ ...base, versionBaseline, hasTransactions });
   }
 
   #publish(): void {
     const before = this.#current;
     const durable = this.#ringIn(this.#state.durable);
-    if (durable.epoch === before.epoch && durable.versionBaseline === before.versionBaseline)
-      return;
+    const fields = ['epoch', 'versionBaseline', 'hasTransactions'] as const;
+    if (fields.every((field) => durable[field] === before[field])) return;
     this.#current = durable;
     for (const listener of this.#listeners) listener(durable, before);
   }

@@ -14,7 +14,9 @@ describe('cluster request activity', () => {
       const host = cluster.host(name);
       const engine = cluster.engine(name);
       const calls = new CallCounts(host);
-      const { get } = calls.counted(keyHandlers(engine.parts.coordinator) as Handlers);
+      const { get } = calls.counted(
+        keyHandlers(engine.parts.coordinator, engine.parts.ring) as Handlers,
+      );
       const history = new ActivityHistory(host, calls, engine);
       history.start();
       return { get, history };

@@ -8,6 +8,8 @@ import { gcTimingDefault } from '../../../../src/server/gc/gc-timing.ts';
 import type { GcRequest } from '../../../../src/server/protocol/gc-messages.ts';
 import { GcThresholds, noThresholds } from '../../../../src/server/protocol/gc-thresholds.ts';
 import type { ReplicaReply } from '../../../../src/server/protocol/replica-messages.ts';
+import { Intents } from '../../../../src/server/storage/records/intents.ts';
+import { NewestClock } from '../../../../src/server/storage/records/newest-clock.ts';
 import { GcThresholdStore } from '../../../../src/server/storage/state/gc-threshold-store.ts';
 import { GcVotes } from '../../../../src/server/storage/state/gc-votes.ts';
 import { collectRange } from '../../../../src/server/storage/tables/tables.ts';
@@ -54,6 +56,7 @@ describe('GcParticipant', () => {
       leases: { isAnyRunningBelow: () => isLeaseRunning },
       gcThresholds,
       storage: {
+        intents: new Intents(disk.tables, new NewestClock(disk.tables)),
         versionOf: ([key = 0]) => versions.get(key),
         proposals: {
           get doubtedCount() {

@@ -16,6 +16,7 @@ describe('RingGate', () => {
       current: ringOf('a', 'b'),
       adopt: ({ epoch }: Ring) =>
         epoch === 1 ? undefined : new Promise<void>((resolve) => writes.push(resolve)),
+      enableTransactions: () => undefined,
       setBaseline: async () => undefined,
       onChange: () => undefined,
     };

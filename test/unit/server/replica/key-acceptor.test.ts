@@ -51,6 +51,7 @@ describe('KeyAcceptor', () => {
       gcThresholds: new GcThresholdStore(tables),
       gcRounds: {
         handle: () => Promise.resolve({ outcome: 'refused', reason: 'not-now' }),
+        isClosing: () => false,
         trackedBelow: () => 0n,
         trackWrite: () => {},
         untilReopened: () => undefined,

@@ -124,6 +124,7 @@ describe('Replica', () => {
     noted = [];
     gcRounds = {
       handle: () => Promise.resolve({ outcome: 'refused', reason: 'not-now' }),
+      isClosing: () => false,
       trackedBelow: () => watched,
       trackWrite: (token) => noted.push(token),
       untilReopened: () => undefined,

@@ -26,6 +26,7 @@ import {
   responseOf,
 } from '../../../../../src/wire/codecs/pipeline-response-codec.ts';
 import { errorFromStatus } from '../../../../../src/wire/error-status.ts';
+import { keeperOf, ringOf } from '../../../../support/cluster/node-context.ts';
 import { fakeConnection } from '../../../../support/network/fake-connection.ts';
 import {
   SimulatedHost,
@@ -104,7 +105,7 @@ class ManualPipeline {
     this.session = new PipelineSession(
       {
         clock: new SimulatedHost(this.time),
-        handlers: keyHandlers(coordinator),
+        handlers: keyHandlers(coordinator, keeperOf(ringOf('a'))),
         logger: silentLogger,
         responseQuota: this.responseQuota,
       },

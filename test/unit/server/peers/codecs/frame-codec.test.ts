@@ -11,6 +11,7 @@ import {
   type Record as WireRecord,
 } from '../../../../../generated/quorate/internal/v1/peer.ts';
 import { asBuffer } from '../../../../../src/base/bytes.ts';
+import { storedValueBytesMax } from '../../../../../src/base/limits.ts';
 import { RecordPacker } from '../../../../../src/model/packed-records.ts';
 import { serializeRecord } from '../../../../../src/model/record-layout.ts';
 import { perList } from '../../../../../src/model/traffic.ts';
@@ -102,6 +103,10 @@ const operations = {
   'prepare-batch': 36,
   'accept-batch': 37,
   'replicate-batch': 38,
+  intend: 50,
+  withdraw: 51,
+  'list-intents': 52,
+  'gc-drain': 53,
   unreadable: 0,
 } as const;
 const refusals = {
@@ -113,6 +118,7 @@ const refusals = {
   corrupt: 7,
   'below-gc-threshold': 12,
   'not-now': 13,
+  blocked: 33,
   superseded: 17,
   'stale-ring': 19,
   unreadable: 25,
@@ -238,7 +244,7 @@ function wireRequest({ id, timeoutMs, request }: LinkRequest) {
   const firstNumber = 'firstNumber' in request ? request.firstNumber : undefined;
   const range = { endKey, partKeys, firstNumber, batch: wireBatch(request) };
   const sender = 'sender' in request ? request.sender : undefined;
-  const forwarded = { sender, lock: wireLockCall(request) };
+  const forwarded = { sender, lock: wireLockCall(request), intend: undefined };
   return { id, operation, timeoutMs, epoch, key, record, isHeld, ...range, ...rare, ...forwarded };
 }
 
@@ -315,6 +321,7 @@ function outcomeOf({ reply }: LinkReply): PeerReply_Outcome {
   if (reply.outcome === 'lock') return 29;
   if (reply.outcome === 'sample') return 30;
   if (reply.outcome === 'view') return 31;
+  if (reply.outcome === 'intents') return 32;
   return refusals[reply.reason];
 }
 
@@ -350,6 +357,7 @@ function wireReply(linkReply: LinkReply) {
       ballot: wireVersion(proposal.ballot),
       record: wireRecord(proposal.record),
     })),
+    intents: [],
     floors: Buffer.from(('thresholds' in reply && reply.thresholds) || []),
     succeeded: Buffer.from('succeeded' in reply ? reply.succeeded : []),
     ringVote: reply.outcome === 'ring-promised' ? wireRingVote(reply.accepted) : undefined,
@@ -448,6 +456,7 @@ function sentRequest(change: Readonly<Record<string, unknown>>): PeerRequest {
     ringVote: undefined,
     batch: undefined,
     lock: undefined,
+    intend: undefined,
     record,
     ...change,
   };
@@ -642,7 +651,7 @@ describe('the frame codec', () => {
     ['a version without a node', { node: '' }],
     ['a node name of 64 characters', { node: 'n'.repeat(64) }],
     ['a time of expiry over 53 bits', { expireTimeMs: 2n ** 53n }],
-    ['a value over 1 MiB', { value: Buffer.alloc(1024 * 1024 + 1) }],
+    ['a value over the limit', { value: Buffer.alloc(storedValueBytesMax + 1) }],
     ['a number without a request', { number: 1n }],
     ['a number over 53 bits', { number: 2n ** 53n, requestId: 'r' }],
     ['a vote without a ballot', { operation: 15 }],

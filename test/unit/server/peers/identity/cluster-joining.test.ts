@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ClusterJoining } from '../../../../../src/server/peers/identity/cluster-joining.ts';
+import { ownRelease } from '../../../../../src/server/peers/identity/handshake.ts';
 import type { ClusterIdentity } from '../../../../../src/server/protocol/ports.ts';
 import { contextOf } from '../../../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../../../support/simulated-time.ts';
@@ -56,6 +57,7 @@ function join(
             clockMs: 0,
             versionBaseline: 0n,
             data: { id: node, isRebuilding: false, replaced: [] },
+            release: ownRelease,
           },
         ]),
       ),

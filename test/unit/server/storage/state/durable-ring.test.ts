@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { nextEpoch } from '../../../../../src/server/ring/ring-change.ts';
 import { DurableRing } from '../../../../../src/server/storage/state/durable-ring.ts';
 import { noStoredRing, ringFormat } from '../../../../../src/server/storage/state/stored-ring.ts';
-import { ringOf } from '../../../../support/cluster/node-context.ts';
+import { formatOf, ringOf } from '../../../../support/cluster/node-context.ts';
 import { PowerCutStateFile } from '../../../../support/disk/power-cut-state-file.ts';
 import { SimulatedHost, SimulatedTime } from '../../../../support/simulated-time.ts';
 
@@ -15,7 +15,7 @@ describe('DurableRing', () => {
   const open = () => {
     const time = new SimulatedTime();
     const file = new PowerCutStateFile(new SimulatedHost(time), () => 5, noStoredRing);
-    return { time, file, ring: new DurableRing(file, first, assert.fail) };
+    return { time, file, ring: new DurableRing(file, first, assert.fail, formatOf(first)) };
   };
 
   it('adopts a newer ring only once it is durable', async () => {
@@ -29,7 +29,7 @@ describe('DurableRing', () => {
     assert.equal(ring.current, second);
     assert.equal(file.read().ring, second);
     assert.deepEqual(told, [1, 2]);
-    assert.equal(new DurableRing(file, first, assert.fail).current, second);
+    assert.equal(new DurableRing(file, first, assert.fail, formatOf(first)).current, second);
   });
 
   it('ignores older rings and resolves every adoption of the same ring', async () => {
