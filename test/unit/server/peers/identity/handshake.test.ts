@@ -146,5 +146,5 @@ it('a refusal stays short while two nodes keep quoting each other', () => {
   for (let attempt = 0; attempt < 100; attempt++)
     problem = refuseUnconfirmed('a', 'b', { address: '10.0.0.1:9190', problem }).message;
   assert.ok(problem.length < 1_000);
-  assert.match(problem, /^b cannot reach a .* docs\/networking.md$/);
+  assert.match(problem, /^b cannot reach a .* docs\/operate\/networking.md$/);
 });
