@@ -24,6 +24,15 @@ export interface StepWrite {
   readonly ttlMs?: number | undefined;
 }
 
+/** A client's transaction. */
+export interface TransactionRequest {
+  readonly steps: readonly TransactionStep[];
+  /** Metrics count calls by level. */
+  readonly level: 'QUORUM';
+  /** Whether a JSON value in the result is sent as text. */
+  readonly isJsonAsText: boolean;
+}
+
 /** The definite outcome of a transaction. */
 export type TransactionResult =
   | {
@@ -47,12 +56,16 @@ export function transactionBytes(steps: readonly TransactionStep[]): number {
   );
 }
 
+/** @throws QuorateError unless a transaction may have this many steps. */
+export function checkStepCount(count: number): void {
+  if (count > 0 && count <= transactionKeysMax) return;
+  const message = `the transaction has ${count} steps, but it must have 1 to ${transactionKeysMax}`;
+  throw QuorateError.invalid('steps', message);
+}
+
 /** @throws QuorateError naming the step or the limit, unless the steps form a valid transaction. */
 export function checkSteps(steps: readonly TransactionStep[]): void {
-  if (steps.length === 0 || steps.length > transactionKeysMax) {
-    const message = `the transaction has ${steps.length} steps, but it must have 1 to ${transactionKeysMax}`;
-    throw QuorateError.invalid('steps', message);
-  }
+  checkStepCount(steps.length);
   const firstSteps = new Map<string, number>();
   for (const [index, { key, condition, write }] of steps.entries()) {
     const field = `steps[${index}]`;

@@ -65,6 +65,7 @@ export class SingleReplicaEngine implements EngineService {
         yield { entries: [], nextPageToken: Buffer.from('next') };
         throw new QuorateError('DISK_FULL');
       },
+      transact: unimplemented,
       acquire: unimplemented,
       renew: unimplemented,
       release: unimplemented,

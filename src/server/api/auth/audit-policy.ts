@@ -8,6 +8,7 @@ import { startsWith } from '../../../base/bytes.ts';
 import { keyBytesMax } from '../../../base/limits.ts';
 import { formatKey } from '../../../config/key-spelling.ts';
 import { type KeySpelling, keyBytes } from '../../../model/key-bytes.ts';
+import type { TransactionRequest } from '../../../model/transaction.ts';
 import type { LogData } from '../../../runtime/logger.ts';
 import { enumWords } from '../../../wire/enum-words.ts';
 import { plainKeyFromWire } from '../../../wire/key-proto.ts';
@@ -34,6 +35,10 @@ export function auditPolicy(
     encoded.some((prefix) => startsWith(key, prefix))
       ? [{ key: formatKey(key.subarray(0, keyBytesMax)) }]
       : [];
+  if (prefixes.length > 0 && name === 'transact') {
+    return ({ steps }: TransactionRequest) =>
+      steps.flatMap(({ key, write }) => (write === undefined ? [] : writeEvents(key)));
+  }
   if (prefixes.length > 0 && verb === 'write') {
     return ({ key }: { readonly key: Uint8Array }) => writeEvents(key);
   }

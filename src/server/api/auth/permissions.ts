@@ -5,6 +5,7 @@ import type { KeyVerb } from '../../../config/role-line.ts';
 import type { RolePrefixes, User } from '../../../config/users-file.ts';
 import { commonRange, type KeyRange, rangeOfPrefix } from '../../../model/key-range.ts';
 import { firstEndingAfter, isWithinAny, outermostRanges } from '../../../model/sorted-ranges.ts';
+import type { TransactionRequest } from '../../../model/transaction.ts';
 import type { Verb } from '../../../wire/schema/methods.ts';
 
 const roleRanges = new Memo<RolePrefixes, readonly KeyRange[]>();
@@ -26,7 +27,9 @@ function requireKey(user: User, verb: KeyVerb, key: Uint8Array): void {
 
 /** The fields of a read or write request that decide which permissions it needs. */
 type KeyAccess =
-  { readonly range: KeyRange } | { readonly kind?: string; readonly key: Uint8Array };
+  | TransactionRequest
+  | { readonly range: KeyRange }
+  | { readonly kind?: string; readonly key: Uint8Array };
 
 /** @throws QuorateError PERMISSION_DENIED unless the user may make the request. */
 export function requirePermission(user: User, verb: Verb, request: KeyAccess): void {
@@ -36,12 +39,21 @@ export function requirePermission(user: User, verb: Verb, request: KeyAccess): v
     if (user.prefixes.read.some((role) => !overlapping(role, request.range).next().done)) return;
     throw permissionDenied(user, 'read', request.range.start);
   }
+  if ('steps' in request) return requireSteps(user, request);
   const { kind, key } = request;
   if (verb === 'write') requireKey(user, 'write', key);
   // Every write but a plain put or delete reveals something about the current value. `change`
   // marks a conditional write.
   const isBlindWrite = (kind === 'put' || kind === 'delete') && !('change' in request);
   if (!isBlindWrite) requireKey(user, 'read', key);
+}
+
+/** A new version derives from the key's current one, so even a step without a condition reads its key. */
+function requireSteps(user: User, { steps }: TransactionRequest): void {
+  for (const { key, write } of steps) {
+    if (write !== undefined) requireKey(user, 'write', key);
+    requireKey(user, 'read', key);
+  }
 }
 
 /** The readable subranges of `range`, sorted and disjoint. */

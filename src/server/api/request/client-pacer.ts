@@ -1,5 +1,6 @@
 import { type CapacityLimits, defaultCapacity } from '../../../base/capacity-limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
+import type { TransactionResult } from '../../../model/transaction.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { Pacer, workOfBytes } from '../../../runtime/pacer.ts';
 import type { KeyResult } from '../../../wire/codecs/result-codec.ts';
@@ -64,6 +65,7 @@ export class ClientPacer {
       get: this.#paceUnary(handlers.get),
       put: this.#paceUnary(handlers.put),
       delete: this.#paceUnary(handlers.delete),
+      transact: this.#paceUnary(handlers.transact),
       list: this.#paceStream(handlers.list, ({ entries }) =>
         entries.reduce((sum, { length }) => sum + length, 0),
       ),
@@ -73,9 +75,11 @@ export class ClientPacer {
     return { ...handlers, ...paced };
   }
 
-  #paceUnary<Request>(handle: UnaryHandler<Request, KeyResult>): UnaryHandler<Request, KeyResult> {
-    const pace = (result: KeyResult) => {
-      const read = 'current' in result ? result.current : result;
+  #paceUnary<Request, Result extends KeyResult | TransactionResult>(
+    handle: UnaryHandler<Request, Result>,
+  ): UnaryHandler<Request, Result> {
+    const pace = (result: Result) => {
+      const read: KeyResult | TransactionResult = 'current' in result ? result.current : result;
       const bytes = ('record' in read && read.record?.value?.bytes.length) || 0;
       return bytes > smallBytesMax ? this.#turn(bytes).then(() => result) : result;
     };

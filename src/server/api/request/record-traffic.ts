@@ -38,6 +38,10 @@ export function recordTraffic(
       },
       all: (_request, access, caller) =>
         traffic.record(access, 'prefixes', new Uint8Array(), caller),
+      steps: ({ steps }, access, caller) => {
+        for (const { key, write } of steps)
+          traffic.record(write === undefined ? 'reads' : access, 'keys', key, caller);
+      },
       batch: ({ entries, dryRun }, access, caller) => {
         for (const { keyForm } of entries) {
           // The handler has not validated the length yet.

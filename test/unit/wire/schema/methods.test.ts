@@ -24,6 +24,7 @@ const writes = [
   'Put',
   'Release',
   'Renew',
+  'Transact',
 ];
 
 /** The paths of all public methods in the descriptors. */

@@ -101,6 +101,7 @@ class ManualPipeline {
         }),
       writeIf: () => Promise.reject(new Error('no write here has a condition')),
       expire: () => Promise.reject(new Error('no key here has a TTL')),
+      transact: () => Promise.reject(new Error('a pipeline has no transactions')),
     };
     this.session = new PipelineSession(
       {
