@@ -39,35 +39,31 @@ function initialAddress(target: string): string {
  * The state of a console: its consistency level and a persistent connection to one coordinator. The
  * coordinator changes only through `use`, or by failover if the target has several nodes.
  */
-export class ConsoleSession implements Session {
-  readonly isConsole = true;
+export class ConsoleSession {
   level: ConsistencyLevel = 'QUORUM';
   isExplaining = false;
-  /** Whether the last connection check succeeded. */
-  isConnected = false;
   /** The terminal of the prompt; `undefined` if lines come from a script. */
   terminal: NodeJS.WritableStream | undefined;
   /** Set by `exit`. */
   isOver = false;
-  /** Announces that the coordinator has changed. */
-  notify: (message: string) => void;
   /** Called before each line of a listing to paginate it. Resolves to `false` if the user quits. */
   makeRoom: (line: string) => Promise<boolean> = async () => true;
+  /** Node addresses by name, as reported by the coordinator. */
+  nodes: ReadonlyMap<string, string> = new Map();
+  /** The credentials and the cluster ID with which the console was started. */
+  readonly credentials: ReturnType<typeof connectionOf>;
   readonly #components: ConsoleSessionComponents;
   #coordinator: CoordinatorSelector;
   #interruption = new AbortController();
   #address: string;
   #node: string | undefined;
-  /** Whether the current coordinator has reported its name and the node list. */
-  #isIdentified = false;
   /** Whether a node of the current target has been selected as coordinator. */
   #isSelected = false;
-  #addresses: ReadonlyMap<string, string> = new Map();
 
   /** @param target in the syntax of `--server`. */
   constructor(components: ConsoleSessionComponents, target: string) {
     this.#components = components;
-    this.notify = (message) => this.say(message);
+    this.credentials = connectionOf(components.credentials);
     this.#address = initialAddress(target);
     this.#coordinator = components.open(target, this.#onMoved);
   }
@@ -91,41 +87,21 @@ export class ConsoleSession implements Session {
     return this.#coordinator.hasOtherNodes;
   }
 
-  /** Node addresses by name, as reported by the coordinator. */
-  get nodes(): ReadonlyMap<string, string> {
-    return this.#addresses;
-  }
-
-  /** The credentials and the cluster ID with which the console was started. */
-  get credentials(): ReturnType<typeof connectionOf> {
-    return connectionOf(this.#components.credentials);
-  }
-
   /** Default flag values for every line. */
   get settings(): Settings {
-    return {
-      consistency: this.level,
-      explain: String(this.isExplaining),
-      ...this.credentials,
-    };
+    return { consistency: this.level, explain: String(this.isExplaining), ...this.credentials };
   }
 
   /** Connects to the coordinator and identifies it. @returns the error if it is unreachable. */
   async meet(): Promise<QuorateError | undefined> {
     try {
-      await this.#coordinator.connect(connectMsMax);
-      if (!this.#isIdentified) {
-        const { node, nodes } = await this.#coordinator.useOnce(connectMsMax, (client) =>
-          client.describeCluster(),
-        );
-        this.#node = node;
-        this.#isIdentified = true;
-        this.#addresses = new Map(nodes.map((each) => [each.name, formatHostPort(each)]));
-      }
-      this.isConnected = true;
+      const { node, nodes } = await this.#coordinator.useOnce(connectMsMax, (client) =>
+        client.describeCluster(),
+      );
+      this.#node = node;
+      this.nodes = new Map(nodes.map((each) => [each.name, formatHostPort(each)]));
       return undefined;
     } catch (error: unknown) {
-      this.isConnected = false;
       return QuorateError.from(error);
     }
   }
@@ -159,12 +135,12 @@ export class ConsoleSession implements Session {
       interruption.signal.addEventListener('abort', () => {
         new SystemClock().schedule(interruptGraceMs, () => reject(interruption.signal.reason));
       });
-      command(this.#commandSession(interruption.signal)).then(resolve, reject);
+      command(this.commandSession(interruption.signal)).then(resolve, reject);
     });
   }
 
   /** Each command keeps its own signal, because an interrupted command can outlive its line. */
-  #commandSession(interruption: AbortSignal): Session {
+  commandSession(interruption = this.interruption): Session {
     return {
       ...this.#components.commandLine,
       isConsole: true,
@@ -207,25 +183,15 @@ export class ConsoleSession implements Session {
   }
 
   async list(lines: AsyncIterable<string>, interruption = this.interruption): Promise<boolean> {
-    let isEmpty = true;
     for await (const line of lines) {
-      isEmpty = false;
       if (closedOutput.signal.aborted) break;
       if (interruption.aborted || !(await this.makeRoom(line))) return false;
-      this.print(line);
+      this.#components.commandLine.print(line);
     }
     // A failed write is reported in the next turn. Waiting for the reader could deadlock with a parent
     // process that writes the whole script before it reads.
     await sleep(new SystemClock(), 0);
-    return isEmpty || !closedOutput.signal.aborted;
-  }
-
-  print(line: string): void {
-    this.#components.commandLine.print(line);
-  }
-
-  printBytes(bytes: Uint8Array): void {
-    this.#components.commandLine.printBytes(bytes);
+    return !closedOutput.signal.aborted;
   }
 
   say(line: string): void {
@@ -233,7 +199,7 @@ export class ConsoleSession implements Session {
   }
 
   readonly #onMoved: OnCoordinatorChange = (failed, to) => {
-    const nodes = [...this.#addresses];
+    const nodes = [...this.nodes];
     const named = (node: Seed): Seed => {
       const name = node.name ?? nodes.find(([, address]) => address === node.address)?.[0];
       return name === undefined ? node : { ...node, name };
@@ -241,13 +207,8 @@ export class ConsoleSession implements Session {
     this.#node = named(to).name ?? (to.address === this.#address ? this.#node : undefined);
     this.#address = to.address;
     this.#isSelected = true;
-    this.#isIdentified = false;
     if (failed.length === 0) return;
-    this.notify(
-      describeFailover(
-        failed.map(({ node, error }) => ({ node: named(node), error })),
-        named(to),
-      ),
-    );
+    const failures = failed.map(({ node, error }) => ({ node: named(node), error }));
+    this.say(describeFailover(failures, named(to)));
   };
 }

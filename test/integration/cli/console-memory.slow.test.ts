@@ -9,7 +9,8 @@ const scripts = {
   escapes: () => `put a "${'\\n'.repeat(4e6)}"`,
   'a stray quote': () => `put a 'tis\n${`put key ${'v'.repeat(91)}\n`.repeat(1e6)}`,
   'an endless line': () => `put a ${'x'.repeat(15e7)}`,
-  brackets: () => `put a ${'['.repeat(8e6)}`,
+  brackets: () => `put a ${'[ '.repeat(4e6)}${']'.repeat(4e6)}`,
+  'unclosed brackets': () => `put a ${'['.repeat(8e6)}`,
   'unquoted words': () => `put a ${'x '.repeat(4e6)}`,
   'JSON elements': () => `put a '[${'{},'.repeat(3e6)}{}]' --json`,
 };
@@ -24,6 +25,6 @@ for (const [name, script] of Object.entries(scripts)) {
     const options = { input: script(), env: { NODE_OPTIONS: '--max-old-space-size=128' } };
     const { code, stderr } = await runCli(['console', cluster.address('replica0')], options);
     assert.ok(code === 2 || code === 4, stderr);
-    assert.match(stderr, /1048576|words/);
+    assert.match(stderr, name === 'unclosed brackets' ? /is not closed/ : /1048576|words/);
   });
 }

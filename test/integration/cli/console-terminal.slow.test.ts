@@ -28,6 +28,8 @@ describe('the console on a terminal', { skip }, () => {
     await cluster?.stop();
   });
 
+  const storedAt = async (key: string) => (await cluster.client('replica0').get(key)).value;
+
   /** A console of ten rows whose history is in the cluster's folder. */
   async function openConsole(): Promise<Terminal> {
     const command = `stty rows 10 cols 120; "${process.execPath}" "${main}" console ${cluster.address('replica0')}`;
@@ -56,75 +58,98 @@ describe('the console on a terminal', { skip }, () => {
     assert.equal(await terminal.exitCode, 0);
   });
 
-  it('searches the history of an earlier console with Ctrl-R', async () => {
+  it('recalls whole commands, also those of an earlier console', async () => {
     const first = await openConsole();
     await first.press('get user:15\r', 'value 15');
-    await first.press('get user:16\r', 'value 16');
+    await first.press("put recalled 'a\rdelete user:15\r'\r", 'stored');
+    await first.press('get cancelled\u0003', 'replica0@');
+    await first.press('\u001b[A\r', 'value 15');
     await first.press('\u0004');
     assert.equal(await first.exitCode, 0);
     const second = await openConsole();
-    await second.press('\u0012', '(search "")');
-    await second.press('r:15', '(search "r:15") get user:15');
-    await second.press('\r', 'value 15');
-    await second.press('exit\r');
-    assert.equal(await second.exitCode, 0);
+    await second.press('\u001b[A\r', 'value 15');
   });
 
-  for (const isMarked of [true, false]) {
-    const paste = (text: string) => {
-      const keys = text.replaceAll('\n', '\r');
-      return isMarked ? `\u001b[200~${keys}\u001b[201~` : keys;
-    };
+  it('completes a word with Tab, and reads a tab between other words as a space', async () => {
+    const terminal = await openConsole();
+    await terminal.press('lev\tal\t\r', '[ALL]');
+    await terminal.press('get\tuser:16\tuser:17\r', 'value 17');
+  });
 
-    it(`stores a paste exactly or not at all, ${isMarked ? 'with' : 'without'} bracketed paste`, async () => {
+  for (const isBracketed of [true, false]) {
+    const paste = (text: string) => (isBracketed ? bracketed(text) : text.replaceAll('\n', '\r'));
+    const mode = `${isBracketed ? 'with' : 'without'} bracketed paste`;
+
+    it(`stores a pasted value exactly, ${mode}`, async () => {
       const terminal = await openConsole();
-      const client = cluster.client('replica0');
-      const stored = async () => (await client.get('pasted')).value;
-      const json = { 'a"}': ['é😀', {}] };
-      await terminal.press(paste(`put pasted ${JSON.stringify(json, null, '\t')}`), '... \\t]');
+      const json = { 'a"}': ['é😀\u2028\u0085', true, {}] };
+      // Each tab is the last character of a read, where readline would complete.
+      for (const piece of paste(`put pasted ${JSON.stringify(json, null, '\t')}`).split(/(?<=\t)/))
+        await terminal.press(piece, isBracketed ? '' : piece.slice(-1));
       await terminal.press(' --json\r', 'stored');
-      assert.deepEqual(await stored(), { kind: 'json', json, text: JSON.stringify(json) });
-      await terminal.press("put pasted ''\u001b[D", '\u001b[1D');
-      await terminal.press(paste('a\n'), "... '");
-      await terminal.press('\r', 'stored');
-      assert.deepEqual(await stored(), { kind: 'text', text: 'a\n' });
-      const text = `\t"é😀" \u001b[31m\\n\n\n# a\ndelete user:11\n`.repeat(20_000);
+      assert.deepEqual(await storedAt('pasted'), {
+        kind: 'json',
+        json,
+        text: JSON.stringify(json),
+      });
+      const text = 'le\t"é😀" \\n\n\n# a\ndelete user:11\n'.repeat(200);
       await terminal.press(`${paste(`put pasted '${text}'`)}\r`, 'stored');
-      assert.ok(terminal.shown.length < 10_000);
-      await terminal.press(`${paste('put pasted a\ndelete user:11\nb')}\r`, '"b" is not a command');
-      await terminal.press(paste('put pasted a b\nlevel\n'), isMarked ? 'was not run' : '\nQUORUM');
-      await terminal.press('put pasted ', 'put pasted ');
-      await terminal.press(`${paste('a\n# b\ndelete user:11')}\r`, 'nothing was run');
-      await terminal.press(paste('put pasted {\n"a":'), '... ');
+      assert.deepEqual(await storedAt('pasted'), { kind: 'text', text });
+      await terminal.press(`${paste('put pasted "a\r\nb"').replace('\r\r', '\r\n')}\r`, 'stored');
+      assert.deepEqual(await storedAt('pasted'), { kind: 'text', text: 'a\nb' });
+    });
+
+    it(`runs no line of a broken or cancelled value, ${mode}`, async () => {
+      const terminal = await openConsole();
+      await terminal.press(`${paste('put broken {\n"a": NaN,\ndelete user:11\n}')}\r`, 'not JSON');
+      await terminal.press(`${paste("put broken 'it's\ndelete user:11\n'")}\r`, 'closing quote');
+      await terminal.press(paste("put broken 'a\ndelete user:11\ndelete user:11"), '... ');
       await terminal.press('\u0003', 'replica0@');
-      await terminal.press(paste('exists absent\nget user:11\n'), 'value 11');
-      await terminal.press('\u001b[A'.repeat(isMarked ? 3 : 4), 'put pasted a b');
-      await terminal.press('\u0015put pasted [\r', '... ');
-      await terminal.press('\u0004', '\u001b[?2004l');
+      await terminal.press(`${paste('exists broken\nget user:11\n')}\r`, 'value 11');
+      await terminal.press(paste('put broken [\ndelete user:11\n'), '... ');
+      await terminal.press('\u0004', 'the unfinished input was discarded');
       assert.equal(await terminal.exitCode, 0);
-      assert.deepEqual(await stored(), { kind: 'text', text });
+      assert.match(terminal.shown, /\[\?2004l/);
+      assert.equal(await storedAt('broken'), undefined);
+      assert.notEqual(await storedAt('user:11'), undefined);
     });
   }
 
-  it('runs every command of a script that types at the prompt', async () => {
+  it('inserts a bracketed paste at the cursor, with its control characters', async () => {
     const terminal = await openConsole();
-    const client = cluster.client('replica0');
-    await terminal.press('put typed [1,5)\r', 'stored');
-    await terminal.press('put typed "Q:\\nWhy?"\r', '\\n is an escape');
-    await terminal.press('\u001b[200~put typed "C:\\temp"\u001b[201~\r', '\\t is an escape');
-    await terminal.press("put typed '", "typed '");
-    await terminal.press("\fpage'\r", 'nothing was run');
-    await terminal.press('put typed2 ', 'typed2 ');
-    await terminal.press('1\rput typed x --ttl bogus\rget typed2\rexit\r', '\u001b[?2004l');
-    assert.equal(await terminal.exitCode, 0);
-    assert.deepEqual((await client.get('typed')).value, { kind: 'text', text: '[1,5)' });
-    assert.notEqual((await client.get('typed2')).value, undefined);
+    const text = '\u0003\f\u007f\u001b[31m\u2029\n';
+    await terminal.press(`put pasted ''\u001b[D${bracketed(text)}\r`, 'stored');
+    assert.doesNotMatch(terminal.shown, /\[31m(?<!\ufffd....)/);
+    assert.deepEqual(await storedAt('pasted'), { kind: 'text', text });
+    await terminal.press(`put pasted ${bracketed('[\n1\n]\n')} --json\r`, 'stored');
+    assert.equal((await storedAt('pasted'))?.kind, 'json');
   });
 
-  it('exits after a pasted command fails', async () => {
+  it('runs a bracketed paste only after Enter, and only if all of it is commands', async () => {
     const terminal = await openConsole();
-    await terminal.press('\u001b[200~put a b c\rexit\r\u001b[201~', 'was not run');
+    await terminal.press(bracketed('delete user:12\nput held a\n'), 'put held a');
+    await terminal.press('\u0003', 'replica0@');
+    await terminal.press(`put held ${bracketed('a\ndelete user:12\nb')}\r`, 'nothing was run');
+    await terminal.press(`${bracketed('use nobody\ndelete user:12')}\r`, 'was not run (1 of 2');
+    await terminal.press('\u001b[200~delete user:12\r\u0003\u0003', 'to quit');
+    await terminal.press('get user:12\r', 'value 12');
+    assert.equal(await storedAt('held'), undefined);
+  });
+
+  it('runs every command of a script that types at the prompt', async () => {
+    const terminal = await openConsole();
+    await terminal.press('put typed x --ttl bogus\rput typed 1\rexit\r', '\u001b[?2004l');
     assert.equal(await terminal.exitCode, 0);
+    assert.deepEqual(await storedAt('typed'), { kind: 'text', text: '1' });
+  });
+
+  it('discards the commands that wait behind an interrupted one', async () => {
+    const terminal = await openConsole();
+    for (const keys of ['watch x\rdelete user:13\r', `${bracketed('watch x\ndelete user:13')}\r`]) {
+      await terminal.press(keys, 'watching');
+      await terminal.press('\u0003', 'replica0@');
+      await terminal.press('get user:13\r', 'value 13');
+    }
   });
 
   it('cancels a watch with Ctrl-C', async () => {
@@ -165,6 +190,11 @@ describe('the console on a terminal', { skip }, () => {
     assert.equal(await terminal.exitCode, 0);
   });
 });
+
+/** The input that a terminal with bracketed paste sends for this text. */
+function bracketed(text: string): string {
+  return `\u001b[200~${text.replaceAll('\n', '\r')}\u001b[201~`;
+}
 
 /** A command on a terminal of its own. */
 class Terminal {

@@ -1,7 +1,7 @@
 /** The console with piped input against real nodes: output, exit codes and error handling. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import {
@@ -14,6 +14,7 @@ import {
   until,
 } from '../../support/processes.ts';
 
+const kept = { kind: 'text', text: 'kept' } as const;
 let cluster: ProcessCluster;
 
 before(async () => {
@@ -63,107 +64,52 @@ describe('the console in a pipe', () => {
     assert.deepEqual([read.code, read.stderr], [1, 'Key does not exist\n']);
   });
 
-  it('runs the whole script after its output is closed, and ends its streams', async (context) => {
-    const folder = temporaryFolder();
-    context.after(() => folder.remove());
-    const metrics = join(folder.path, 'backup.prom');
-    const lines = [
-      'put closed:1 first',
-      'watch closed: --current',
-      'list',
-      'entries',
-      'put closed:2 last',
-      `export - --metrics-file ${metrics}`,
-    ];
-    const script = new CliProcess(['console', cluster.address('replica0')], {
-      input: lines.join('\n'),
-    });
-    context.after(() => script.kill());
-    script.closeOutput();
-    await script.until('the script ends', () => script.exit !== undefined);
-    assert.equal(script.exit?.code, 0, script.stderr);
-    assert.equal((await runConsole(['get closed:2'])).stdout, 'last\n');
-    assert.equal(existsSync(metrics), false);
-  });
-
-  for (const line of ['export -', 'watch exported --current --limit 2']) {
-    it(`stops a script if closed output cuts short "${line}"`, async (context) => {
-      const input = `put exported kept\n${line}\ndelete exported`;
-      const script = new CliProcess(['console', cluster.address('replica0')], { input });
-      context.after(() => script.kill());
-      script.closeOutput();
-      await script.until('the script ends', () => script.exit !== undefined);
-      assert.equal(script.exit?.code, 5);
-      assert.match(script.stderr, /before line 3.* is incomplete/);
-      assert.equal(script.stderr.includes('before --limit 2'), line.startsWith('watch'));
-      assert.equal((await runConsole(['get exported'])).stdout, 'kept\n');
-    });
-  }
-
   /** Runs a script whose output has no reader. */
-  async function runUnread(context: TestContext, input: string): Promise<CliProcess> {
-    const script = new CliProcess(['console', cluster.address('replica0')], { input });
+  async function runUnread(context: TestContext, lines: readonly string[]): Promise<CliProcess> {
+    const args = ['console', cluster.address('replica0'), '--keep-going'];
+    const script = new CliProcess(args, { input: lines.join('\n') });
     context.after(() => script.kill());
     script.closeOutput();
     await script.until('the script ends', () => script.exit !== undefined);
     return script;
   }
 
-  for (const line of ['list archived -o json', 'entries -o json', 'rpc KeyValueService/List']) {
-    it(`stops before the write that follows a lost "${line}"`, async (context) => {
-      await runConsole(['put archived kept ALL']);
-      for (const reads of ['', 'get archived\nusage\n']) {
-        const script = await runUnread(context, `${line}\n${reads}delete archived`);
-        assert.equal(script.exit?.code, 5);
-        assert.match(
-          script.stderr,
-          new RegExp(`before line ${reads ? 4 : 2}.* listing is incomplete`),
-        );
-      }
-      assert.equal((await runConsole(['get archived'])).stdout, 'kept\n');
+  for (const line of [
+    'level',
+    'get archived',
+    'put other x',
+    'list archived',
+    'entries -o json',
+    'rpc KeyValueService/List',
+    'export -',
+    'watch archived --current',
+    'watch archived --current --limit 2',
+  ]) {
+    it(`stops once the output of "${line}" is lost, even with --keep-going`, async (context) => {
+      await cluster.client('replica0').put('archived', kept, { consistency: 'ALL' });
+      const script = await runUnread(context, [line, '# note', 'delete archived']);
+      assert.equal(script.exit?.code, 5, script.stderr);
+      assert.match(script.stderr, /stops before line 3: its output is closed/);
+      assert.deepEqual((await cluster.client('replica0').get('archived')).value, kept);
     });
   }
 
-  it('runs the commands that change no key after a lost listing', async (context) => {
-    await runConsole(['put archived kept ALL']);
+  it('ends quietly if its last command loses its output, and records no backup', async (context) => {
     const folder = temporaryFolder();
     context.after(() => folder.remove());
-    const backup = join(folder.path, 'backup.ndjson');
-    const lines = [
-      'ring -o json',
-      'hints -o json',
-      'delete --prefix archived --dry-run',
-      'delete --dry-run archived',
-      'DEL --dry-run=true --prefix archived -o json',
-      '-c ONE get archived',
-      'put --help',
-      `export ${backup}`,
-      `import ${backup} --verify`,
-      `import --as-new --dry-run ${backup}`,
-    ];
-    const script = await runUnread(context, ['list archived -o json', ...lines].join('\n'));
+    const metrics = join(folder.path, 'backup.prom');
+    const script = await runUnread(context, [`export - --metrics-file ${metrics}`, '', 'exit']);
     assert.equal(script.exit?.code, 0, script.stderr);
-    assert.match(readFileSync(backup, 'utf8'), /archived/);
+    assert.equal(existsSync(metrics), false);
   });
 
-  it('stops before a delete that only looks like a dry run', async (context) => {
-    await runConsole(['put archived kept ALL']);
-    for (const [words, code] of [
-      ['--prefix archived --dry-run --no-dry-run', 2],
-      ['-- archived --dry-run', 2],
-      ['-- --dry-run archived', 2],
-      ['--dry-run=false archived', 5],
-    ] as const) {
-      const script = await runUnread(context, `list archived -o json\ndelete ${words}`);
-      assert.equal(script.exit?.code, code);
-    }
-    assert.equal((await runConsole(['get archived'])).stdout, 'kept\n');
-  });
-
-  it('runs the write that follows an empty listing whose output is closed', async (context) => {
-    const script = await runUnread(context, 'level\nlist none -o json\nput after-none x ALL');
-    assert.equal(script.exit?.code, 0);
-    assert.equal((await runConsole(['get after-none'])).stdout, 'x\n');
+  it('changes nothing if a comment or a quote has two readings', async () => {
+    await cluster.client('replica0').put('banner', kept);
+    const values = ["'D'Arcy'", "'O''Neill'", '"{"a":"b"}"', "'blue';", '"C:\\tools\\new"'];
+    const lines = ['delete old # see banner', ...values.map((value) => `put banner ${value}`)];
+    const { code, stdout, stderr } = await runConsole([...lines, 'get banner'], '--keep-going');
+    assert.deepEqual({ code, stdout }, { code: 2, stdout: 'kept\n' });
+    assert.deepEqual(stderr.match(/(?<=\(script line )\d+/g), ['1', '2', '3', '4', '5', '6']);
   });
 
   it('runs the lines after a large rpc response that is not read yet', async (context) => {
@@ -177,12 +123,6 @@ describe('the console in a pipe', () => {
       30_000,
     );
     await runConsole(['delete large']);
-  });
-
-  it('stops a flood of identical reads once its output is closed', async (context) => {
-    const script = await runUnread(context, 'exists flood\n'.repeat(15_000));
-    assert.equal(script.exit?.code, 5);
-    assert.match(script.stderr, /it only repeats reads/);
   });
 
   it('accepts host and port as separate arguments', async () => {
@@ -202,14 +142,15 @@ describe('the console in a pipe', () => {
     assert.match(stderr, /Did you mean put\?/);
   });
 
-  it('names the line on which each failed command starts', async () => {
-    const lines = ['# note\r', '', 'putt 1 [', '2]', 'put 1 "open', 'level', 'bogus'];
+  it('names the lines of each failed command', async () => {
+    const lines = ['# note\r', '', 'putt 1 [', '2]', 'bogus', 'put 1 "open', 'level'];
     const { stderr } = await runConsole(lines, '--keep-going');
-    assert.deepEqual(stderr.match(/(?<=\(script line )\d+/g), ['3', '5', '7']);
+    const places = ['lines 3 to 4', 'line 5', 'lines 6 to 7'];
+    assert.deepEqual(stderr.match(/(?<=\(script )[^)]+/g), places);
   });
 
   it('continues after an error when configured to', async () => {
-    const { code, stdout } = await runConsole(['put 300 --json {', 'level'], '--keep-going');
+    const { code, stdout } = await runConsole(['put 300 --json {x}', 'level'], '--keep-going');
     assert.deepEqual({ code, stdout }, { code: 2, stdout: 'QUORUM\n' });
   });
 
@@ -227,24 +168,12 @@ describe('the console in a pipe', () => {
     assert.match(stdout, /\{\s*"a": ?\[\s*"\}"\s*\]\s*\}\n.*\na\u2028b\ndelete 302\n+true\n$/);
   });
 
-  it('runs the commands after a lone bracket or an unclosed quote, but stores no part of JSON', async () => {
-    const lines = [
-      'put 304 {',
-      '',
-      '# note',
-      'put 304 "open',
-      'put 304 [',
-      '1,',
-      'get 304',
-      'level',
-    ];
+  it('runs no line of a broken or unclosed value, even with --keep-going', async () => {
+    const broken = ['put 304 [', '1,', 'put 305 x', ']'];
+    const lines = [...broken, 'exists 304', 'exists 305', 'put 304 {', 'level'];
     const { code, stdout, stderr } = await runConsole(lines, '--keep-going');
-    assert.equal(code, 2);
-    assert.equal(stdout, 'QUORUM\n');
-    assert.match(
-      stderr,
-      /^a bracket is not closed.*\na quote is not closed.*\nthe value is not JSON/,
-    );
+    assert.deepEqual({ code, stdout }, { code: 2, stdout: 'false\nfalse\n' });
+    assert.match(stderr, /^the value is not JSON.*\na bracket is not closed.*\n$/);
   });
 
   it('survives arbitrary binary input', async () => {
@@ -252,7 +181,8 @@ describe('the console in a pipe', () => {
     let state = 1;
     for (let index = 0; index < bytes.length; index++) {
       state = (state * 48_271) % 2_147_483_647;
-      bytes[index] = state % 256;
+      // A quote or bracket could open a value that includes the commands below.
+      bytes[index] = '"\'{['.includes(String.fromCharCode(state % 256)) ? 0 : state % 256;
     }
     const input = Buffer.concat([bytes, Buffer.from('\nput 9 "\u0000"\nput 9 end\nget 9\n')]);
     const { code, signal, stdout } = await runConsole(input, '--keep-going');

@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../../src/base/quorate-error.ts';
-import { CommandSplitter } from '../../../../src/cli/console/command-splitter.ts';
-import { splitWords } from '../../../../src/cli/console/console-words.ts';
+import { CommandReader, splitWords } from '../../../../src/cli/console/console-grammar.ts';
 import { fc } from '../../../support/fast-check.ts';
 
 const textsOf = (line: string) => splitWords(line).map(({ text }) => text);
@@ -18,20 +17,27 @@ describe('the words of a console line', () => {
     ['put j {"a":1}', ['put', 'j', '{"a":1}']],
     ['put j {"a b": ["} \\" ]", {}]} ALL', ['put', 'j', '{"a b": ["} \\" ]", {}]}', 'ALL']],
     ['put j [1, 2] --json', ['put', 'j', '[1, 2]', '--json']],
-    ['put j {not json} [1,5)', ['put', 'j', '{not', 'json}', '[1,5)']],
-    ['put j {"a": 1}b', ['put', 'j', '{"a":', '1}b']],
-    ['put [ [1, 2] --json', ['put', '[', '[1, 2]', '--json']],
+    ['get {user}:1 [::1]:9090 {a} a[', ['get', '{user}:1', '[::1]:9090', '{a}', 'a[']],
   ];
   for (const [line, words] of split) {
     it(`are read: ${line}`, () => assert.deepEqual(textsOf(line), words));
   }
 
-  it('are found in linear time if deep JSON is invalid', () => {
+  it('are refused if brackets are open, or hold several words that are not JSON', () => {
+    for (const line of ['put j [1,5)', 'put [ [1, 2] --json', 'put j {"a": "b}'])
+      assert.throws(() => splitWords(line), /a bracket is not closed/, line);
+    for (const line of ['put j {not json}', 'delete [a b]', 'put j {"a": 1}b'])
+      assert.throws(() => splitWords(line), /the value is not JSON/, line);
+  });
+
+  it('are refused in linear time if deep JSON is invalid', () => {
     const depth = 60_000;
-    for (const leaf of ['NaN', `1${']'.repeat(depth)}x`]) {
-      const line = '[ '.repeat(depth) + leaf;
-      assert.deepEqual([...new CommandSplitter(() => false).add(line)], [line]);
-      assert.deepEqual(textsOf(line), line.split(' '));
+    for (const end of ['', ']'.repeat(depth)]) {
+      const line = `${'[ '.repeat(depth)}NaN${end}`;
+      const reader = new CommandReader();
+      reader.add(line);
+      assert.equal(reader.isOpen(), end === '');
+      assert.throws(() => splitWords(line), /not closed|not JSON/);
     }
   });
 

@@ -10,7 +10,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { QuorateError } from '../../../../src/base/quorate-error.ts';
 import { allCommands } from '../../../../src/cli/all-commands.ts';
 import { clientCommands } from '../../../../src/cli/commands/client-commands.ts';
-import { splitWords } from '../../../../src/cli/console/console-words.ts';
+import { splitWords } from '../../../../src/cli/console/console-grammar.ts';
 import type { Command, Flag } from '../../../../src/cli/framework/command.ts';
 import { parseWords } from '../../../../src/cli/framework/command-line.ts';
 import { kebab, spellingsOfAll } from '../../../../src/cli/framework/flags.ts';
