@@ -76,10 +76,8 @@ export class ConsoleSession {
 
   /** The coordinator's name and address, as far as known. */
   get coordinator(): string {
-    return nameOf({
-      address: this.#address,
-      ...(this.#node !== undefined && { name: this.#node }),
-    });
+    const address = this.#address;
+    return nameOf(this.#node === undefined ? { address } : { address, name: this.#node });
   }
 
   /** Whether another node takes over when the coordinator fails. */
@@ -158,8 +156,7 @@ export class ConsoleSession {
   ask<Result>(args: ClientArgs, call: NodeAction<Result>): Promise<Result> {
     if (givenTarget(args) !== undefined) return this.#components.commandLine.ask(args, call);
     this.#checkCredentials(args);
-    const { timeout } = args;
-    return this.#coordinator.use(timeout, (client) => call(client.within(timeout)));
+    return this.#coordinator.use(args.timeout, (client) => call(client.within(args.timeout)));
   }
 
   askOne<Result>(args: SingleNodeArgs, call: NodeAction<Result>): Promise<Result> {
@@ -199,9 +196,8 @@ export class ConsoleSession {
   }
 
   readonly #onMoved: OnCoordinatorChange = (failed, to) => {
-    const nodes = [...this.nodes];
     const named = (node: Seed): Seed => {
-      const name = node.name ?? nodes.find(([, address]) => address === node.address)?.[0];
+      const name = node.name ?? [...this.nodes].find(([, address]) => address === node.address)?.[0];
       return name === undefined ? node : { ...node, name };
     };
     this.#node = named(to).name ?? (to.address === this.#address ? this.#node : undefined);

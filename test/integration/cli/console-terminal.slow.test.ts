@@ -95,6 +95,9 @@ describe('the console on a terminal', { skip }, () => {
       const text = 'le\t"é😀" \\n\n\n# a\ndelete user:11\n'.repeat(200);
       await terminal.press(`${paste(`put pasted '${text}'`)}\r`, 'stored');
       assert.deepEqual(await storedAt('pasted'), { kind: 'text', text });
+      const long = 'a\tb '.repeat(20_000);
+      await terminal.press(`${paste(`put pasted '${long}'`)}\r`, 'stored');
+      assert.deepEqual(await storedAt('pasted'), { kind: 'text', text: long });
       await terminal.press(`${paste('put pasted "a\r\nb"').replace('\r\r', '\r\n')}\r`, 'stored');
       assert.deepEqual(await storedAt('pasted'), { kind: 'text', text: 'a\nb' });
     });
