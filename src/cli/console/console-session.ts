@@ -196,8 +196,9 @@ export class ConsoleSession {
   }
 
   readonly #onMoved: OnCoordinatorChange = (failed, to) => {
+    const nodes = [...this.nodes];
     const named = (node: Seed): Seed => {
-      const name = node.name ?? [...this.nodes].find(([, address]) => address === node.address)?.[0];
+      const name = node.name ?? nodes.find(([, address]) => address === node.address)?.[0];
       return name === undefined ? node : { ...node, name };
     };
     this.#node = named(to).name ?? (to.address === this.#address ? this.#node : undefined);
