@@ -7,9 +7,6 @@ import { pathToFileURL } from 'node:url';
 const { takeReachedPaths } = await import(
   new URL('../dist/src/base/rare-paths.js', import.meta.url)
 );
-const { acceptedWrites } = await import(
-  new URL('../dist/src/client/accepted-writes.js', import.meta.url)
-);
 const isSimulation = process.argv.includes('--simulation');
 /**
  * node:test follows every promise with an async hook, to find the test that declares another one or
@@ -25,8 +22,6 @@ process.on('message', (file) => {
   for (const method of mockedMethods.splice(0).reverse()) method.mock.restore();
   // Resets the counters.
   takeReachedPaths();
-  // A write that an earlier file left unsettled would delay `close()` of this file's clients.
-  acceptedWrites.clear();
   // With an empty event loop, node:test fails a test that can never finish instead of waiting for it.
   // shared-test-reporter.js refs the channel again when the file has passed.
   process.channel.unref();

@@ -4,8 +4,8 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import { checkOptions, signalOptions } from '../keys/checked-arguments.ts';
 import type { AnyValue } from '../keys/codec.ts';
 import type { CallOptions } from '../keys/key-view.ts';
-import type { QuorateClient } from '../quorate-client.ts';
 import { keyvLayout } from './keyv-namespaces.ts';
+import { checkClient, type RealClient } from './real-client.ts';
 
 /**
  * Copies entries that the 0.1.0 adapter stored without a prefix to the current layout, with their expiry
@@ -17,11 +17,12 @@ import { keyvLayout } from './keyv-namespaces.ts';
  * @throws QuorateError CONFIGURATION if a `clear` has marked the namespace's raw keys as removed.
  */
 export async function migrateKeyvKeys(
-  client: Pick<QuorateClient, 'get' | 'getEntry' | 'put'>,
+  client: RealClient,
   keys: readonly string[],
   namespace?: string,
   options: Pick<CallOptions, 'signal'> = {},
 ): Promise<number> {
+  checkClient(client);
   if (!Array.isArray(keys) || keys.some((key) => typeof key !== 'string'))
     throw QuorateError.invalid('keys', 'keys must be an array of strings');
   if (typeof (namespace ?? '') !== 'string')
@@ -42,6 +43,7 @@ export async function migrateKeyvKeys(
         continue;
       const { value, expireTimeMs } = await client.getEntry<AnyValue>(key, call);
       if (value === undefined) continue;
+      checkClient(client);
       const copy = () => client.put(target, value, { ifAbsent: true, expireTimeMs, ...call });
       if ((await execution.run(copy, ({ applied }) => applied)).applied) copied++;
     }

@@ -37,8 +37,7 @@ export class SessionTouches {
     const group = `${Math.round(Number(ttlMs) / 1_000)} ${settingsOf(touch.session)}`;
     const running = this.#running.get(key) ?? [];
     const last = running.at(-1)?.isCancelled ? undefined : running.at(-1);
-    if (last?.group === group && !this.#order.isWrapped && repeats(touch, last.touch))
-      return last.result;
+    if (last?.group === group && repeats(touch, last.touch)) return last.result;
     const own: RunningTouch = { touch, group };
     running.push(own);
     this.#running.set(key, running);

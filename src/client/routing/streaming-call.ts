@@ -29,8 +29,6 @@ export interface StreamingCallComponents {
   readonly random: Random;
   readonly links: Pick<ClusterLinks, 'any' | 'connectError' | 'stalled'>;
   readonly availability?: Availability;
-  /** The running lists and watches. */
-  readonly streams: Set<{ readonly isEndless: boolean }>;
 }
 
 /**
@@ -65,7 +63,6 @@ export async function* follow<Response, Item>(
   const failures = new RetryState(context, retryForMs);
   const trace = CallTrace.start(context.clock, call.operation, call.consistency);
   const stopListening = abortWith(ending, signals);
-  context.streams.add(call);
   try {
     while (!signal.aborted) {
       const link = context.links.any(failures.links);
@@ -93,7 +90,6 @@ export async function* follow<Response, Item>(
     trace?.setError(error);
     throw error;
   } finally {
-    context.streams.delete(call);
     stopListening();
     trace?.end();
   }

@@ -11,7 +11,14 @@ export const exceptions: readonly Exception[] = [
     matches: [
       /^type \S+ KeyView narrowed (itself|list|watch)$/,
       /^type \S+ QuorateClient extended view\.mirror$/,
+    ],
+  },
+  {
+    reason:
+      'Adapters take an unchanged QuorateClient, and no object with only some of its methods.',
+    matches: [
       /^type \S+ (sessionStore|rateLimitStore|keyvStore|unstorageDriver) changed itself$/,
+      /^type \S+ (migrateKeyvKeys|runCoordinator) changed itself$/,
     ],
   },
   {

@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 import { checkout, outputOf } from '../../support/cli/installation.ts';
+import { temporaryFolder } from '../../support/processes.ts';
 import { compareTypes } from './compare-types.ts';
 import { type Declarations, readDeclarations } from './declarations.ts';
 import { assertCompatible, recordedPath } from './recorded-surface.ts';
@@ -22,6 +24,20 @@ describe('exported types', () => {
     const flags = '--ignoreConfig --noEmit --strict --module nodenext --target es2020 --types node';
     const entries = Object.values(readDeclarations(checkout).entries);
     await outputOf(checkout, ['node_modules/.bin/tsc', ...flags.split(' '), ...entries]);
+  });
+
+  it("let an adapter take the other module format's client", async (test) => {
+    const folder = temporaryFolder();
+    test.after(() => folder.remove());
+    const program = join(folder.path, 'mixed.mts');
+    writeFileSync(
+      program,
+      `import type { QuorateClient } from '${checkout}/dist/cjs/src/client/index.js';
+      import { keyvStore } from '${checkout}/dist/src/client/adapters/keyv.js';
+      export const open = (client: QuorateClient): object => keyvStore(client);`,
+    );
+    const flags = '--ignoreConfig --noEmit --strict --skipLibCheck --module nodenext --types node';
+    await outputOf(checkout, ['node_modules/.bin/tsc', ...flags.split(' '), program]);
   });
 
   it('differ by removals, narrowed inputs and widened results, but not by additions', async () => {

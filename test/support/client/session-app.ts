@@ -1,5 +1,7 @@
 /** An Express application with real express-session, which records its calls to Quorate. */
 import assert from 'node:assert/strict';
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import type { TestContext } from 'node:test';
@@ -9,7 +11,7 @@ import {
   type SessionStoreOptions,
   sessionStore,
 } from '../../../src/client/adapters/express-session.ts';
-import type { QuorateClient } from '../../../src/client/index.ts';
+import type { CallStartEvent, QuorateClient } from '../../../src/client/index.ts';
 
 type Handler = (request: Request) => unknown;
 
@@ -22,8 +24,28 @@ interface Login {
 export interface SessionApp {
   /** Creates a session whose `user` is `ada`. */
   login(): Promise<Login>;
-  /** Sends a request that runs `handler`. @returns the client methods that the store called. */
+  /** Sends a request that runs `handler`. @returns the operations that the store sent. */
   visit(login: Login, handler?: Handler): Promise<readonly string[]>;
+}
+
+/** Collects the operations that a store sends, but not those of its callbacks or of other stores. */
+function recordCalls(test: TestContext, store: object): readonly string[] {
+  const calls: string[] = [];
+  const isInStore = new AsyncLocalStorage<true>();
+  const record = (event: unknown) => {
+    if (isInStore.getStore()) calls.push((event as CallStartEvent).call.operation);
+  };
+  subscribe('quorate:call:start', record);
+  test.after(() => unsubscribe('quorate:call:start', record));
+  const bindCallback = (arg: unknown) =>
+    typeof arg === 'function' ? AsyncResource.bind(arg as () => void) : arg;
+  for (const name of ['get', 'set', 'touch', 'destroy']) {
+    const method = Reflect.get(store, name);
+    Reflect.set(store, name, (...args: unknown[]) =>
+      isInStore.run(true, method, ...args.map(bindCallback)),
+    );
+  }
+  return calls;
 }
 
 /** Serves one instance of the application until the test ends. */
@@ -33,16 +55,8 @@ export async function startSessionApp(
   storeOptions: SessionStoreOptions,
   hostOptions: Partial<session.SessionOptions>,
 ): Promise<SessionApp> {
-  const calls: string[] = [];
-  const recording = new Proxy(client, {
-    get:
-      (_client, method: string) =>
-      (...args: unknown[]) => {
-        calls.push(method);
-        return Reflect.apply(Reflect.get(client, method), client, args);
-      },
-  });
-  const store = sessionStore(session, recording, storeOptions);
+  const store = sessionStore(session, client, storeOptions);
+  const calls = recordCalls(test, store);
   const handlers: Handler[] = [];
   const server = express()
     .use(session({ store, secret: 's', resave: false, saveUninitialized: false, ...hostOptions }))

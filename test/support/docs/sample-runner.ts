@@ -41,7 +41,8 @@ export class SampleRunner {
     mkdirSync(join(modules, '.bin'), { recursive: true });
     symlinkSync(root, join(modules, 'quorate'));
     symlinkSync(join(root, 'bin', 'quorate.js'), join(modules, '.bin', 'quorate'));
-    for (const name of ['@grpc', '@types', 'express', 'express-rate-limit', 'express-session']) {
+    const hosts = ['express-rate-limit', 'express-session', 'keyv', 'node-cron', 'unstorage'];
+    for (const name of ['@grpc', '@types', 'express', ...hosts]) {
       symlinkSync(join(root, 'node_modules', name), join(modules, name));
     }
     this.#cluster = this.#spawn('npm', ['start', '--', '--no-zookeeper', ...flags]);

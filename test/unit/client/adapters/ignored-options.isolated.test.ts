@@ -270,8 +270,8 @@ it('refuses a lifetime in place of the options of unstorage, and a TTL of -1', a
   assert.equal(await time.settle(storage.getItem('a')), 'old');
 });
 
-it('a second unstorage driver of one client needs a prefix', () => {
-  const client = {} as never;
+it('a second unstorage driver of one client needs a prefix', async (test) => {
+  const { client } = await start(test);
   unstorageDriver(client);
   assert.throws(() => unstorageDriver(client), { code: 'INVALID_ARGUMENT', message: /own prefix/ });
   for (const prefix of ['cache:', 'storage:']) unstorageDriver(client, prefix);

@@ -1,9 +1,10 @@
 /** The keys that a Keyv store uses, beside other programs' keys and with limited permissions. */
 import assert from 'node:assert/strict';
-import { after, before, it, mock } from 'node:test';
+import { after, before, it, mock, type TestContext } from 'node:test';
 import { Keyv } from 'keyv-5';
 import { keyvStore } from '../../../../src/client/adapters/keyv.ts';
 import { type QuorateClient, QuorateError } from '../../../../src/client/index.ts';
+import { ClientKeyView } from '../../../../src/client/keys/client-key-view.ts';
 import { TestCluster } from '../../../../src/testing/index.ts';
 import { Keyv6 } from '../../../support/client/keyv-suite.ts';
 
@@ -60,24 +61,24 @@ it('reads but never changes the bare key if the prefixed one is too long', async
   assert.equal(countWarnings('refusing writes'), 1);
 });
 
-/** A client that may read and write only under the given prefixes. */
-function restrictedClient(read: string, write: string): QuorateClient {
-  const methodOf =
-    (name: string) =>
-    (key: string | { prefix: string }, ...rest: unknown[]) => {
-      const allowed = ['put', 'delete'].includes(name) ? write : read;
-      if (!(typeof key === 'string' ? key : key.prefix).startsWith(allowed)) {
-        const denial = new QuorateError('PERMISSION_DENIED', { mayHaveApplied: false });
-        return Promise.reject(denial);
-      }
-      return Reflect.get(client, name).call(client, key, ...rest);
-    };
-  return new Proxy(client, { get: (_, name: string) => methodOf(name) });
+/** Lets the client read and write only under the given prefixes until the test ends. */
+function restrictedClient(test: TestContext, read: string, write: string): QuorateClient {
+  for (const name of ['get', 'list', 'put', 'delete'] as const) {
+    const method = ClientKeyView.prototype[name];
+    const allowed = ['put', 'delete'].includes(name) ? write : read;
+    function restricted(this: unknown, key: string | { prefix: string }, ...rest: unknown[]) {
+      if ((typeof key === 'string' ? key : key.prefix).startsWith(allowed))
+        return Reflect.apply(method, this, [key, ...rest]);
+      return Promise.reject(new QuorateError('PERMISSION_DENIED', { mayHaveApplied: false }));
+    }
+    test.mock.method(ClientKeyView.prototype, name, restricted);
+  }
+  return client;
 }
 
-it('serves a Keyv 6 namespace to a user who may use only its prefix', async () => {
-  const open = () =>
-    new Keyv6({ store: keyvStore(restrictedClient('keyv#', 'keyv#')), namespace: 'app' });
+it('serves a Keyv 6 namespace to a user who may use only its prefix', async (test) => {
+  const restricted = restrictedClient(test, 'keyv#', 'keyv#');
+  const open = () => new Keyv6({ store: keyvStore(restricted), namespace: 'app' });
   const keyv = open();
   await keyv.set('a', 1);
   assert.equal(await keyv.get('a'), 1);
@@ -85,9 +86,12 @@ it('serves a Keyv 6 namespace to a user who may use only its prefix', async () =
   assert.equal(await keyv.get('a'), undefined);
 });
 
-it('reads but never changes the bare keys if the prefix is not permitted', async () => {
+it('reads but never changes the bare keys if the prefix is not permitted', async (test) => {
   await client.put('app::old', '{"value":1}');
-  const keyv = new Keyv6({ store: keyvStore(restrictedClient('app:', 'app:')), namespace: 'app' });
+  const keyv = new Keyv6({
+    store: keyvStore(restrictedClient(test, 'app:', 'app:')),
+    namespace: 'app',
+  });
   for (const write of [() => keyv.set('old', 2), () => keyv.delete('old'), () => keyv.clear()])
     await assert.rejects(write, { code: 'PERMISSION_DENIED' });
   const entries = [];
@@ -95,8 +99,8 @@ it('reads but never changes the bare keys if the prefix is not permitted', async
   assert.deepEqual([await keyv.get('old'), entries], [1, [['old', 1]]]);
 });
 
-it('fails the clear of a namespace that the user may not read', async () => {
-  const keyv = new Keyv6({ store: keyvStore(restrictedClient('x', 'x')), namespace: 'app' });
+it('fails the clear of a namespace that the user may not read', async (test) => {
+  const keyv = new Keyv6({ store: keyvStore(restrictedClient(test, 'x', 'x')), namespace: 'app' });
   await assert.rejects(keyv.clear(), { code: 'PERMISSION_DENIED' });
 });
 
@@ -112,8 +116,8 @@ it('neither iterates over nor clears the unused bare keys of a Keyv 6 namespace'
   assert.equal(await client.get('shop::foreign'), 'not JSON');
 });
 
-it('does not use the bare key if the prefix is read-only', async () => {
-  const store = keyvStore(restrictedClient('', 'app:'));
+it('does not use the bare key if the prefix is read-only', async (test) => {
+  const store = keyvStore(restrictedClient(test, '', 'app:'));
   await client.put('app:a', 'foreign');
   await assert.rejects(store.set('app:a', 1), { code: 'PERMISSION_DENIED' });
   assert.deepEqual([await store.get('app:a'), await client.get('app:a')], [undefined, 'foreign']);

@@ -17,18 +17,13 @@ import { fc } from '../../../support/fast-check.ts';
 import { isLong } from '../../../support/long-suite.ts';
 
 let cluster: TestCluster;
-/** A client and a wrapper of it, which adapters treat differently. */
-let clients: readonly QuorateClient[];
+let client: QuorateClient;
 let runs = 0;
 
 before(async () => {
   cluster = await TestCluster.start({ nodes: 1 });
   // The adapters must work even where the client's default level allows no conditional writes.
-  const client = await cluster.connect({ timeoutMs: 10_000, consistency: 'ONE' });
-  clients = [
-    client,
-    new Proxy(client, { get: (_, name) => Reflect.get(client, name)?.bind(client) }),
-  ];
+  client = await cluster.connect({ timeoutMs: 10_000, consistency: 'ONE' });
 });
 after(() => cluster.stop());
 
@@ -82,7 +77,7 @@ async function compare<Host, Input>(
       }
       return { results: normalize(await Promise.all(results), steps), state: await state(host) };
     };
-    const [reference, adapter] = await create(clients[runs % 2] ?? assert.fail(), `run${runs++}:`);
+    const [reference, adapter] = await create(client, `run${runs++}:`);
     assert.deepEqual(await run(adapter), await run(reference));
   });
   await fc.assert(property, { numRuns: isLong ? 60 : 6, endOnFailure: true });

@@ -1,12 +1,11 @@
-/** The exceptions to strict call order: patched clients, busy keys and backlogs of clears. */
+/** The exceptions to strict call order: busy keys and backlogs of clears. */
 import assert from 'node:assert/strict';
-import { AsyncLocalStorage } from 'node:async_hooks';
 import { it } from 'node:test';
-import { CallOrder } from '../../../../src/client/adapters/call-order.ts';
 import { keyvStore } from '../../../../src/client/adapters/keyv.ts';
-import { SessionRecords } from '../../../../src/client/adapters/session-records.ts';
 import { unstorageDriver } from '../../../../src/client/adapters/unstorage.ts';
-import { QuorateClient, QuorateError } from '../../../../src/client/index.ts';
+import { QuorateError } from '../../../../src/client/index.ts';
+import { ClientKeyView } from '../../../../src/client/keys/client-key-view.ts';
+import { Calls } from '../../../../src/client/routing/calls.ts';
 import { fc } from '../../../support/fast-check.ts';
 import { connectClient } from '../../../support/simulated-client.ts';
 import { SimulatedCluster } from '../../../support/simulated-cluster.ts';
@@ -24,31 +23,9 @@ async function start() {
 const times = <T>(length: number, call: (index: number) => T) =>
   Array.from({ length }, (_, index) => call(index));
 
-it('keeps the tenants of a client with a replaced put apart', async (test) => {
-  const { client, all } = await start();
-  const tenant = new AsyncLocalStorage<string>();
-  test.after(() => tenant.disable());
-  const put = client.put.bind(client);
-  Object.assign(client, {
-    put: (key: string, value: string) => put(tenant.getStore() + key, value),
-  });
-  const driver = unstorageDriver(client, ':');
-  await all(...[...'abc'].map((name) => tenant.run(name, () => driver.setItem('k', name))));
-  assert.deepEqual(await all(client.getMany(['a:k', 'b:k', 'c:k'])), [['a', 'b', 'c']]);
-});
-
-for (const method of ['put', 'delete', 'increment'] as const) {
-  it(`treats a client with its own ${method} as wrapped`, async (test) => {
-    const { client } = await start();
-    assert.equal(new CallOrder(client).isWrapped, false);
-    test.mock.method(client, method);
-    assert.equal(new CallOrder(client).isWrapped, true);
-  });
-}
-
 it('gives the merged sets and deletes of a busy key the results of a Map', async (test) => {
   const { client, all } = await start();
-  const puts = test.mock.method(QuorateClient.prototype, 'put').mock;
+  const puts = test.mock.method(ClientKeyView.prototype, 'put').mock;
   const store = keyvStore(client);
   const reference = new Map<string, number>();
   const steps = fc.array(fc.constantFrom('set', 'set', 'delete', 'deleteMany'), { minLength: 200 });
@@ -70,7 +47,7 @@ it('gives the merged sets and deletes of a busy key the results of a Map', async
 it('applies a merged delete even if the set after it fails', async (test) => {
   const { client, all } = await start();
   const driver = unstorageDriver(client);
-  const puts = test.mock.method(QuorateClient.prototype, 'put').mock;
+  const puts = test.mock.method(ClientKeyView.prototype, 'put').mock;
   const earlier = times(8, (index) => [driver.removeItem('a'), driver.setItem('a', index)]).flat();
   // The last of these sets is in flight, and stores the value that the batch must delete.
   await all(...earlier.slice(0, -1));
@@ -82,31 +59,32 @@ it('applies a merged delete even if the set after it fails', async (test) => {
   assert.deepEqual(await all(driver.hasItem('a')), [false]);
 });
 
-it('keeps up with a busy key through a wrapper, and passes it every write', async () => {
+it('keeps up with a busy key whose writes are slow', async (test) => {
   const { time, client, all } = await start();
-  let writes = 0;
-  const delay = () => time.sleep(40).then(() => writes++);
-  const driver = unstorageDriver({
-    put: (key: string, value: number) => delay().then(() => client.put(key, value)),
-    delete: (key: string) => delay().then(() => client.delete(key)),
-  } as typeof client);
+  const { make } = Calls.prototype;
+  test.mock.method(
+    Calls.prototype,
+    'make',
+    function (this: Calls, ...args: Parameters<typeof make>) {
+      return time.sleep(40).then(() => make.apply(this, args));
+    },
+  );
+  const driver = unstorageDriver(client);
   const request = (index: number) =>
     time
       .sleep(index * 10)
       .then(() => Promise.all([driver.removeItem('a'), driver.setItem('a', index)]));
   await time.settle(Promise.all(times(200, request)), 3_000);
-  assert.deepEqual([writes, ...(await all(client.get('storage:a')))], [400, 199]);
+  assert.deepEqual(await all(client.get('storage:a')), [199]);
 });
 
-it('delays no call for more than eight Keyv clears, and closes after all of them', async () => {
+it('delays no call for more than eight Keyv clears, and closes after all of them', async (test) => {
   const { time, client, all } = await start();
-  const view = () => ({
-    clear: async () => {
-      await time.sleep(50);
-      await client.delete('n:old');
-    },
+  test.mock.method(ClientKeyView.prototype, 'clear', async () => {
+    await time.sleep(50);
+    await client.delete('n:old');
   });
-  const store = Object.assign(keyvStore(Object.assign(client, { view })), { namespace: 'n' });
+  const store = Object.assign(keyvStore(client), { namespace: 'n' });
   let cleared = 0;
   const clears = times(100, () => store.clear().then(() => cleared++));
   await all(store.set('n:a', 1));
@@ -117,27 +95,12 @@ it('delays no call for more than eight Keyv clears, and closes after all of them
 
 it('merges a backlog of Keyv clears, each of which removes the earlier writes', async (test) => {
   const { client, all } = await start();
-  const view = test.mock.method(QuorateClient.prototype, 'view');
+  const clear = test.mock.method(ClientKeyView.prototype, 'clear');
   const store = Object.assign(keyvStore(client), { namespace: 'n' });
   const setAndClear = async (index: number) => {
     await Promise.all([store.set(`n:${index}`, index), store.clear()]);
     assert.equal(await client.get(`n:${index}`), undefined);
   };
   await all(...times(100, setAndClear));
-  assert.equal(view.mock.callCount(), 10);
-});
-
-it('lets neither a further clear nor a touch overtake a stuck wrapper', async () => {
-  const { time, clock, all } = await start();
-  const order = new CallOrder({}, clock);
-  const stuck = () => time.sleep(40_000);
-  const overtake = () => assert.fail('overtook the stuck write');
-  const wrapper = { put: stuck, getEntry: overtake } as never;
-  const sessions = new SessionRecords(wrapper, clock, { ttlMsDefault: undefined, touchAfterMs: 0 });
-  const earlier = [order.clearCache('n:', stuck), sessions.put('a', { cookie: {} })];
-  const later = [
-    ...times(9, () => order.clearCache('n:', overtake)),
-    sessions.touch('a', { cookie: {} }),
-  ];
-  await all(...earlier, ...later.map((call) => assert.rejects(call, { code: 'OVERLOADED' })));
+  assert.equal(clear.mock.callCount(), 10);
 });

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { SessionRecords } from '../../../../src/client/adapters/session-records.ts';
+import { ClientKeyView } from '../../../../src/client/keys/client-key-view.ts';
 import { type Clock, sleep } from '../../../../src/runtime/clock.ts';
 import { fc } from '../../../support/fast-check.ts';
 import { connectClient } from '../../../support/simulated-client.ts';
@@ -130,7 +131,7 @@ for (const [name, lifetimeMs, touchAfterMs, puts] of [
 ] as const) {
   it(`a busy session is renewed ${name}`, async (test) => {
     const { time, clock, client } = await start();
-    const put = test.mock.method(Object.getPrototypeOf(client), 'put');
+    const put = test.mock.method(ClientKeyView.prototype, 'put');
     const records = new SessionRecords(client, clock, { ...settings, touchAfterMs });
     await time.settle(records.put('a', renewedSession(clock, lifetimeMs)));
     const browse = async (_: unknown, index: number) => {

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { SessionRecords } from '../../../../src/client/adapters/session-records.ts';
-import { QuorateClient, text } from '../../../../src/client/index.ts';
+import { text } from '../../../../src/client/index.ts';
+import { ClientKeyView } from '../../../../src/client/keys/client-key-view.ts';
 import { sleep } from '../../../../src/runtime/clock.ts';
 import { connectClient } from '../../../support/simulated-client.ts';
 import { SimulatedCluster } from '../../../support/simulated-cluster.ts';
@@ -25,7 +26,7 @@ it('parallel requests renew their session with one put', async (test) => {
   const { time, clock, client, records } = await start(0);
   await time.settle(sleep(clock, 1_000));
   const loaded = await time.settle(client.getEntry<string>('a'));
-  const put = test.mock.method(QuorateClient.prototype, 'put');
+  const put = test.mock.method(ClientKeyView.prototype, 'put');
   await time.settle(Promise.all([1, 2, 3, 4].map(() => records.touch('a', session, { loaded }))));
   assert.equal(put.mock.callCount(), 1);
   assert.ok(((await time.settle(client.ttl('a'))) ?? 0) > lifetimeMs - 500);
@@ -33,7 +34,7 @@ it('parallel requests renew their session with one put', async (test) => {
 
 it('a session in use outlasts a touchAfterMs above its lifetime', async (test) => {
   const { time, clock, client, records } = await start(2 * lifetimeMs);
-  const put = test.mock.method(QuorateClient.prototype, 'put');
+  const put = test.mock.method(ClientKeyView.prototype, 'put');
   for (let request = 0; request < 6; request++) {
     await time.settle(sleep(clock, 0.45 * lifetimeMs));
     const loaded = await time.settle(client.getEntry<string>('a'));
@@ -46,7 +47,7 @@ it('a session in use outlasts a touchAfterMs above its lifetime', async (test) =
 it('a save does not read the session that its request has loaded', async (test) => {
   const { time, client, records } = await start(0);
   const loaded = await time.settle(client.getEntry<string>('a'));
-  const getEntry = test.mock.method(client, 'getEntry');
+  const getEntry = test.mock.method(ClientKeyView.prototype, 'getEntry');
   const changed = { ...session, visits: 1 };
   await time.settle(records.update('a', changed, { loaded }));
   assert.equal(getEntry.mock.callCount(), 0);
@@ -56,7 +57,7 @@ it('a save does not read the session that its request has loaded', async (test) 
 it('parallel saves and touches do not conflict with the writes of their own store', async (test) => {
   const { time, client, records } = await start(0);
   const loaded = await time.settle(client.getEntry<string>('a'));
-  const put = test.mock.method(QuorateClient.prototype, 'put');
+  const put = test.mock.method(ClientKeyView.prototype, 'put');
   const changes = [1, 2].map((visits) => ({ ...session, visits }));
   const saves = changes.map((changed) => records.update('a', changed, { loaded }));
   await time.settle(Promise.all([...saves, records.touch('a', session, { loaded })]));
@@ -135,12 +136,12 @@ it("a slow response does not shorten its own store's renewal if the machine's cl
 it("a change of the cookie outlasts conflicts with other instances' renewals", async (test) => {
   const { time, client, records } = await start(0);
   const loaded = await time.settle(records.get('a'));
-  const put = client.put.bind(client);
-  const putAfterRenewal = async (...args: Parameters<typeof put>) => {
-    await put('a', JSON.stringify(session), { ttlMs: lifetimeMs });
-    return put(...args);
-  };
-  test.mock.method(client, 'put', putAfterRenewal, { times: 4 });
+  const { put } = ClientKeyView.prototype;
+  async function putAfterRenewal(this: unknown, ...args: Parameters<typeof put>) {
+    await put.call(this, 'a', JSON.stringify(session), { ttlMs: lifetimeMs });
+    return put.apply(this, args);
+  }
+  test.mock.method(ClientKeyView.prototype, 'put', putAfterRenewal, { times: 4 });
   await time.settle(records.touch('a', { cookie: { originalMaxAge: 9 * lifetimeMs } }, { loaded }));
   assert.ok(Number(await time.settle(client.ttl('a'))) > 8 * lifetimeMs);
 });
@@ -149,7 +150,7 @@ it('instances that make the same change of the cookie do not retry each other', 
   const { time, clock, client } = await start(0);
   const loaded = await time.settle(client.getEntry<string>('a'));
   await time.settle(client.put('a', JSON.stringify(session), { ttlMs: lifetimeMs }));
-  const put = test.mock.method(QuorateClient.prototype, 'put');
+  const put = test.mock.method(ClientKeyView.prototype, 'put');
   const touches = Array.from({ length: 8 }, () =>
     new SessionRecords(client, clock, { ttlMsDefault: undefined, touchAfterMs: 0 }).touch(
       'a',
@@ -177,7 +178,7 @@ async function startExpired() {
     await time.settle(records.update('s:a', session, { loaded }));
     return time.settle(view.getMany(['a', '#quorate-cleared']));
   };
-  return { time, client, clear, save };
+  return { time, clear, save };
 }
 
 it('a save restores a session that has only expired, despite an earlier clear', async () => {
@@ -188,7 +189,7 @@ it('a save restores a session that has only expired, despite an earlier clear', 
 it('a save does not restore an expired session after a clear', async (test) => {
   const { time, clear, save } = await startExpired();
   await time.settle(clear());
-  const put = test.mock.method(QuorateClient.prototype, 'put');
+  const put = test.mock.method(ClientKeyView.prototype, 'put');
   assert.deepEqual([await save(), put.mock.callCount()], [[undefined, undefined], 0]);
 });
 
@@ -205,12 +206,13 @@ it('a save does not restore a session that expired before a slow clear reached i
 });
 
 it('a clear ends an expired session whose save is in flight', async (test) => {
-  const { client, clear, save } = await startExpired();
-  const put = client.put.bind(client);
-  test.mock.method(client, 'put', async (...args: Parameters<typeof put>) => {
+  const { clear, save } = await startExpired();
+  const { put } = ClientKeyView.prototype;
+  async function putAfterClear(this: unknown, ...args: Parameters<typeof put>) {
     await clear();
-    return put(...args);
-  });
+    return put.apply(this, args);
+  }
+  test.mock.method(ClientKeyView.prototype, 'put', putAfterClear);
   assert.deepEqual(await save(), [undefined, undefined]);
 });
 

@@ -12,8 +12,8 @@ import { startSessionApp } from '../../../support/client/session-app.ts';
 const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;
 const skipping = { touchAfterMs: 10 * minuteMs };
-const skipped = ['getEntry'];
-const touched = ['getEntry', 'put'];
+const skipped = ['get'];
+const touched = ['get', 'put'];
 
 let cluster: TestCluster;
 let client: QuorateClient;
@@ -89,7 +89,7 @@ describe('a request that only reads its session', () => {
       await visitOther();
       await call('reload')(request);
     });
-    assert.deepEqual(calls, ['getEntry', ...touched]);
+    assert.deepEqual(calls, ['get', ...touched]);
   });
 
   it('keeps the data of a newer save, and still renews the session', async (test) => {
@@ -125,7 +125,7 @@ describe('a request that only reads its session', () => {
     const calls = await visit(async () => {
       while ((await client.get(key)) !== undefined);
     });
-    assert.deepEqual([calls, await stored()], [['getEntry', 'getEntry'], null]);
+    assert.deepEqual([calls, await stored()], [['get', 'get'], null]);
   });
 });
 

@@ -9,6 +9,7 @@ import { sessionStore } from '../../../../src/client/adapters/express-session.ts
 import { keyvStore, migrateKeyvKeys } from '../../../../src/client/adapters/keyv.ts';
 import { watchStorage } from '../../../../src/client/adapters/unstorage-watch.ts';
 import type { QuorateClient } from '../../../../src/client/index.ts';
+import { ClientKeyView } from '../../../../src/client/keys/client-key-view.ts';
 import { TestCluster } from '../../../../src/testing/index.ts';
 
 let cluster: TestCluster;
@@ -71,13 +72,13 @@ describe('a request that changes its session', () => {
     const { value, version } = await client.getEntry('session:skewed');
     await client.expire('session:skewed', 1);
     const ended = await client.getEntry('session:skewed');
-    test.mock.method(client, 'getEntry', async () => ({ ...ended, value }));
+    test.mock.method(ClientKeyView.prototype, 'getEntry', async () => ({ ...ended, value }));
     const expected: string[] = [];
     const conflict = async (_key: string, _value: string, options: { ifVersion: string }) => {
       expected.push(options.ifVersion);
       return { applied: false, current: { ...ended, value } };
     };
-    test.mock.method(client, 'put', conflict);
+    test.mock.method(ClientKeyView.prototype, 'put', conflict);
     await save('after');
     await promisify(otherProcess.touch)('skewed', { cookie });
     // The only write expects the loaded version, which the end of the session has replaced.
@@ -176,25 +177,11 @@ describe('a rate limit counter that a put wrote', () => {
     assert.ok(Number(await client.ttl('limit:banned')) > 3_000_000);
   });
 
-  it('does not expire another key if a replaced increment changes the key', async () => {
-    const patched = Object.assign(await cluster.connect({ timeoutMs: 10_000 }), {
-      increment: (key: string) => client.increment(`tenant/${key}`),
-    });
-    await client.put('limit:other', 1);
-    await rateLimitStore(patched).increment('other');
-    assert.equal(await client.ttl('limit:other'), Infinity);
-  });
-
-  it('still counts if expire is missing or fails', async () => {
-    const wrapper = {
-      increment: client.increment.bind(client),
-      delete: client.delete.bind(client),
-    };
-    for (const more of [{}, { expire: () => Promise.reject(new Error()) }]) {
-      await client.put('limit:wrapped', 0);
-      const hits = await rateLimitStore({ ...wrapper, ...more }).increment('wrapped');
-      assert.deepEqual(hits, { totalHits: 1, resetTime: undefined });
-    }
+  it('still counts if expire fails', async (test) => {
+    test.mock.method(ClientKeyView.prototype, 'expire', () => Promise.reject(new Error()));
+    await client.put('limit:endless', 0);
+    const hits = await rateLimitStore(client, 'limit:').increment('endless');
+    assert.deepEqual(hits, { totalHits: 1, resetTime: undefined });
   });
 });
 
@@ -232,8 +219,10 @@ it('unstorage reports the changes that a restarted watch missed', async () => {
     yield* [{ type: 'restart' }, put('s:same', '1'), put('s:changed', '2'), { type: 'current' }];
   }
   const events: string[] = [];
-  const stop = await watchStorage({ watch } as Pick<QuorateClient, 'watch'>, 's:', (event, key) =>
-    events.push(`${event} ${key}`),
+  const stop = await watchStorage(
+    { client: { watch } as Pick<QuorateClient, 'watch'> },
+    's:',
+    (event, key) => events.push(`${event} ${key}`),
   );
   await stop();
   assert.deepEqual(events, ['update changed', 'remove gone']);

@@ -20,7 +20,7 @@ it('warns once about a failing unstorage watch, retries it and reports what it m
   }
   const events: string[] = [];
   const stop = await watchStorage(
-    { watch } as Pick<QuorateClient, 'watch'>,
+    { client: { watch } as Pick<QuorateClient, 'watch'> },
     '',
     (event, key) => events.push(`${event} ${key}`),
     { clock: new SimulatedHost(time), random: new SeededRandom(1) },

@@ -18,7 +18,7 @@ it('runs the calls behind a long clear or backlog in order, and warns once', asy
     () => Array.from({ length: 1_000 }, () => order.write(['a'], work(40))),
   ]) {
     done = 0;
-    const results = await time.settle(Promise.all([...queue(), order.read(['a'], work(1))]));
+    const results = await time.settle(Promise.all([...queue(), order.follow(['a'], work(1))]));
     assert.deepEqual(results, [...results.keys()]);
   }
   assert.deepEqual(
