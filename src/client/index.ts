@@ -16,11 +16,16 @@ export type {
   ConnectOptions,
   DeleteCondition,
   ExpiringKeyView,
+  ExpiryOptions,
   ExplainOptions,
   GetManyOptions,
   Key,
   KeyView,
   PutOptions,
+  Transaction,
+  TransactionView,
+  TransactOptions,
+  TransactStep,
   UpdateOptions,
   ViewOptions,
   WriteOptions,
@@ -50,4 +55,11 @@ export type {
   TracedCall,
   TracedError,
 } from './routing/call-trace.ts';
-export type { Explanation, KeyEntry, Sum, WriteOutcome, Written } from './transport/responses.ts';
+export type {
+  Explanation,
+  KeyEntry,
+  Sum,
+  TransactOutcome,
+  WriteOutcome,
+  Written,
+} from './transport/responses.ts';

@@ -11,10 +11,15 @@ import {
   type ReleaseResponse,
   type RenewResponse,
 } from '../../generated/quorate/v1/lock.ts';
+import { withOutcome } from '../../src/base/execution.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import type { Connection } from '../../src/client/routing/call-attempt.ts';
 import type { PipelineEvents, PipelineStream } from '../../src/client/transport/pipeline-stream.ts';
-import type { DescribedCluster } from '../../src/client/transport/responses.ts';
+import {
+  type DescribedCluster,
+  type KeyCallResult,
+  toTransactOutcome,
+} from '../../src/client/transport/responses.ts';
 import type { Handlers, StreamHandler, UnaryHandler } from '../../src/server/api/request/engine.ts';
 import { trackExecution } from '../../src/server/api/request/track-execution.ts';
 import { keyHandlers } from '../../src/server/handlers/key-handlers.ts';
@@ -24,6 +29,7 @@ import { retryElsewhere } from '../../src/server/handlers/retry-elsewhere.ts';
 import { reportingFailures } from '../../src/server/status/monitors/reporting-failures.ts';
 import { gatherTraffic } from '../../src/server/traffic/gather-traffic.ts';
 import { clusterFromWire } from '../../src/wire/cluster-proto.ts';
+import type { OutgoingRequest } from '../../src/wire/codecs/outgoing-request.ts';
 import { type Method, methods } from '../../src/wire/schema/methods.ts';
 import { handlersOf } from './cluster/cluster-handlers.ts';
 import { type ClientLink, fastLink, SimulatedPipeline } from './network/simulated-pipeline.ts';
@@ -104,8 +110,24 @@ export class SimulatedConnection implements Connection {
     this.#pipeline?.drain();
   }
 
-  call(): never {
-    assert.fail('simulated clients always use the pipeline');
+  /** Sends a transaction. Simulated clients make every other call on the pipeline. */
+  async call({ transaction, kind }: OutgoingRequest, timeoutMs: number): Promise<KeyCallResult> {
+    assert.ok(transaction !== undefined, 'only a transaction is a unary call');
+    const method = { ...methods.transact, requestSerialize: () => transaction };
+    const isWrite = kind !== 'get';
+    if (this.#isClosed) throw withOutcome(connectionFailed(), false);
+    try {
+      // A node responds ahead of the client's deadline.
+      const serverMs = Math.max(1, timeoutMs - 50);
+      return toTransactOutcome(await this.#unary(method, this.#handlers.transact, {}, serverMs));
+    } catch (thrown: unknown) {
+      const error = QuorateError.from(thrown);
+      if ('mayHaveApplied' in error.details) throw error;
+      throw withOutcome(
+        error.code === 'CANCELLED' ? new QuorateError('WRITE_TIMEOUT') : error,
+        isWrite,
+      );
+    }
   }
 
   list(request: ListRequest, signal?: AbortSignal): AsyncIterable<ListResponse> {

@@ -49,7 +49,7 @@ export class NodeGate {
 
   constructor(init: NodeGateInit) {
     this.#init = init;
-    const writes = Array.from({ length: 6 }, () => new Lane(init, writesInitial));
+    const writes = Array.from({ length: 7 }, () => new Lane(init, writesInitial));
     this.#lanes = [new Lane(init, readsInitial), ...writes];
   }
 
@@ -117,7 +117,8 @@ export class NodeGate {
   }
 }
 
-function laneOf({ kind, conditional, level }: OutgoingRequest): number {
+function laneOf({ kind, conditional, level, transaction }: OutgoingRequest): number {
+  if (transaction !== undefined) return 7;
   if (kind === 'get') return 0;
   const condition = conditional === undefined ? 1 : conditional.version === undefined ? 2 : 3;
   return condition + (needsAllReplicas(level) ? 3 : 0);

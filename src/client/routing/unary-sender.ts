@@ -46,7 +46,7 @@ export class UnarySender implements Sender {
   }
 
   send(attempt: CallAttempt): void {
-    const isFull = this.#inFlightBytes >= inFlightBytesMax && attempt.outgoing.value !== undefined;
+    const isFull = this.#inFlightBytes >= inFlightBytesMax && valueBytes(attempt) > 0;
     if (isFull || !this.#init.mayTransmit()) this.#queued.add(attempt);
     else this.#start(attempt);
   }
@@ -133,8 +133,8 @@ function isResponse({ code }: QuorateError): boolean {
   return !['READ_TIMEOUT', 'WRITE_TIMEOUT', 'CONNECTION_FAILED', 'CANCELLED'].includes(code);
 }
 
-function valueBytes({ outgoing: { value } }: CallAttempt): number {
-  if (value === undefined) return 0;
+function valueBytes({ outgoing: { value, transaction } }: CallAttempt): number {
+  if (value === undefined) return transaction?.length ?? 0;
   return 'text' in value ? Buffer.byteLength(value.text) : value.encoded.length;
 }
 
