@@ -76,7 +76,10 @@ export function checkSteps(steps: readonly TransactionStep[]): void {
     }
     if (condition === undefined && write === undefined)
       throw QuorateError.invalid(field, `${field} has neither a condition nor a write`);
-    if (isReservedKey(key)) throw reservedKeyError(field);
+    if (isReservedKey(key)) {
+      const { code, message } = reservedKeyError();
+      throw QuorateError.invalid(field, `${field}: ${message}`, code);
+    }
     if (isLeaseKey(key)) {
       const message = `${field} has a key under lock:, lead: or claim:, which a transaction cannot use: check the lock's fencing token in another key`;
       throw QuorateError.invalid(field, message, 'INVALID_KEY');

@@ -9,9 +9,12 @@ import {
   toBinary,
   toJson,
 } from '@bufbuild/protobuf';
+import { assert } from '../../base/assert.ts';
 import { asBuffer } from '../../base/bytes.ts';
 import { parseIfRounded, stringifyExact } from '../../base/exact-json.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
+import { checkStepCount } from '../../model/transaction.ts';
+import { namingStep } from '../codecs/transaction-proto.ts';
 import { contracts } from './contract-registry.ts';
 import { decodeAroundValues, encodeAroundValues } from './json-values.ts';
 import { type Method, methodAt } from './methods.ts';
@@ -48,6 +51,13 @@ let loaded: readonly JsonMethod[] | undefined;
 export function jsonMethods(): readonly JsonMethod[] {
   loaded ??= loadMethods();
   return loaded;
+}
+
+/** The JSON form of a unary or server-streaming method in the method table. */
+export function jsonMethodAt(path: string): JsonMethod {
+  const method = jsonMethods().find((each) => each.path === path);
+  assert(method !== undefined, 'the method takes one request');
+  return method;
 }
 
 function loadMethods(): readonly JsonMethod[] {
@@ -92,8 +102,22 @@ function jsonMethod(registry: Registry, { parent, name, input, output, methodKin
     path: `/${fullName}`,
     isWrite: methodAt(`/${fullName}`)?.isWrite ?? false,
     responseStream: methodKind === 'server_streaming',
-    prepare,
+    prepare: 'steps' in input.field ? (json: unknown) => prepareSteps(prepare, json) : prepare,
   };
+}
+
+/** The library's errors have no path, so after an error each step is converted alone to find its source. */
+function prepareSteps(prepare: JsonMethod['prepare'], json: unknown): JsonCall {
+  const { steps } = Object(json);
+  if (!Array.isArray(steps)) return prepare(json);
+  checkStepCount(steps.length);
+  try {
+    return prepare(json);
+  } catch (error: unknown) {
+    for (const [index, step] of steps.entries())
+      namingStep(index, () => prepare({ steps: [step] }));
+    throw error;
+  }
 }
 
 type Fields = Readonly<Record<string, unknown>>;

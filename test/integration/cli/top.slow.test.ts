@@ -51,7 +51,7 @@ for (const workers of [0, 1]) {
     // A hedged read is a second request, and would be counted too.
     const typed = await QuorateClient.connect(`quorate://${target}?timeout=10s&hedging=false`);
     context.after(() => typed.close());
-    const report = await sampled(cluster.client('replica0'), 18, async () => {
+    const report = await sampled(cluster.client('replica0'), 20, async () => {
       await call(target, 'Get', { textKey: 'unary' });
       const { version } = (await call(target, 'Put', { textKey: 'unary', value: 'x' })) as {
         version: string;
@@ -59,6 +59,11 @@ for (const workers of [0, 1]) {
       await call(target, 'Expire', { textKey: 'unary', persist: true });
       await call(target, 'Delete', { textKey: 'unary' });
       await call(target, 'Increment', { textKey: 'unary' });
+      const steps = [
+        { textKey: 'unary', delete: true },
+        { textKey: 'checked', ifAbsent: true },
+      ];
+      await call(target, 'Transact', { steps });
       await typed.put('pipeline', 'x');
       await typed.getMany(['pipeline', 'many']);
       await fetch(`http://${target}/v1/keys/http`, { method: 'PUT', body: 'x' });
@@ -73,15 +78,16 @@ for (const workers of [0, 1]) {
       await call(target, 'ImportEntries', { entries, asNew: true });
     });
     assert.deepEqual(rowsOf(report.keys), [
-      'unary 1 4',
+      'unary 1 5',
       'lock:job 0 3',
       'http 1 1',
       'many 1 1',
       'pipeline 1 1',
+      'checked 1 0',
       'import 0 1',
     ]);
     assert.deepEqual(rowsOf(report.prefixes), ['cart: 2 0', ' 1 0']);
-    assert.deepEqual(rowsOf(report.callers), ['127.0.0.1 7 11']);
+    assert.deepEqual(rowsOf(report.callers), ['127.0.0.1 8 12']);
   });
 }
 

@@ -116,6 +116,8 @@ const requests = (key: string): Readonly<Record<string, unknown>> => ({
   Increment: { textKey: `${key}:count` },
   // Expire reveals whether the key exists, so it needs both too.
   Expire: { textKey: key, persist: true },
+  // A transaction reads each of its keys.
+  Transact: { steps: [{ textKey: `${key}:step`, delete: true }] },
   List: { prefix: key },
   Watch: { prefix: key, includeCurrent: true },
   LocateKey: { textKey: key },
@@ -175,7 +177,7 @@ describe('each method', () => {
         }
         const isAllowed =
           allowed[method.verb].includes(who) &&
-          !(/Increment|Expire|LockService/.test(name) && who !== 'an admin');
+          !(/Increment|Expire|Transact|LockService/.test(name) && who !== 'an admin');
         const refusal = await refusalOf(name, credentials(), 'cart:1');
         assert.equal(refusal, isAllowed ? undefined : expected, `${who}, ${name}`);
         // The role grants no access to other keys.

@@ -120,6 +120,34 @@ describe('request decoders agree with the reference decoder', () => {
     });
   }
 
+  it('on transaction steps whose fields are repeated, unknown or malformed', async () => {
+    const type = requestType('transact');
+    const stepType = type.field['steps']?.message ?? assert.fail();
+    const puts = [...jsons, ...ttls, { value: 'é' }].map((put) => ({ put }));
+    const known = [...keys.slice(0, 3), ...puts, { delete: true }, { ifAbsent: true }];
+    const odd = [...unknownFields, ...malformedFields].map((hex) => Buffer.from(hex, 'hex'));
+    const field = fc.oneof(
+      {
+        arbitrary: fc.constantFrom(...known.map((json) => encode(stepType, json as JsonValue))),
+        weight: 20,
+      },
+      fc.constantFrom(...odd),
+    );
+    const decode = (bytes: Buffer) => outcome(() => methods.transact.requestDeserialize(bytes));
+    let accepted = 0;
+    const property = fc.property(fc.array(field, { minLength: 2, maxLength: 8 }), (fields) => {
+      const bytes = Buffer.from(
+        new BinaryWriter().uint32(10).bytes(Buffer.concat(fields)).finish(),
+      );
+      const reference = canonical(type, bytes);
+      const expected = reference ? decode(reference) : 'INVALID_ARGUMENT';
+      assert.deepEqual(decode(bytes), expected, bytes.toString('hex'));
+      if (typeof expected !== 'string') accepted++;
+    });
+    await fc.assert(property, runs);
+    assert.ok(accepted > runs.numRuns / 5, `only ${accepted} valid requests`);
+  });
+
   it('on pipeline calls whose request is split over several fields', async () => {
     const part = fc.oneof(
       fc.tuple(fc.constant(18), messages('get')),
@@ -155,7 +183,11 @@ describe('request decoders agree with the reference decoder', () => {
         if (message && fieldKind !== 'map') check(message, shape.nested[number] ?? assert.fail());
       }
     };
-    const shapes: Partial<Record<MethodName, MessageShape>> = requestShapes;
+    const shapes: Partial<Record<MethodName, MessageShape>> = {
+      ...requestShapes,
+      // Each step is decoded by itself.
+      transact: { nested: { 1: requestShapes.transactStep }, repeated: 1 },
+    };
     for (const name of Object.keys(methods) as MethodName[]) {
       if (name !== 'pipeline') check(requestType(name), shapes[name] ?? flatShape);
     }
