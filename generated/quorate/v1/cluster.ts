@@ -111,7 +111,14 @@ export interface DescribeClusterResponse {
     | RingChange
     | undefined;
   /** Whether every key would stay available at QUORUM if any one zone failed now; unset without zones. */
-  toleratesZoneFailure?: boolean | undefined;
+  toleratesZoneFailure?:
+    | boolean
+    | undefined;
+  /**
+   * Whether the cluster accepts Transact; see ACTION_ENABLE_TRANSACTIONS. Earlier releases leave it
+   * unset.
+   */
+  transactionsEnabled?: boolean | undefined;
 }
 
 /** Lifecycle state of a node. */
@@ -249,6 +256,12 @@ export const ChangeRingRequest_Action = {
   ZONE: 9,
   /** REPLICAS - Changes the replication factor, and adds or removes replicas accordingly. */
   REPLICAS: 10,
+  /**
+   * ENABLE_TRANSACTIONS - Enables transactions in a cluster that an earlier release created. Every node must be up and
+   * support them. It cannot be undone, and earlier releases then refuse the nodes' data. The plan
+   * has no shares, and `is_begun` tells whether transactions are enabled.
+   */
+  ENABLE_TRANSACTIONS: 11,
 } as const;
 
 export type ChangeRingRequest_Action = typeof ChangeRingRequest_Action[keyof typeof ChangeRingRequest_Action];
@@ -265,6 +278,7 @@ export namespace ChangeRingRequest_Action {
   export type BALANCE = typeof ChangeRingRequest_Action.BALANCE;
   export type ZONE = typeof ChangeRingRequest_Action.ZONE;
   export type REPLICAS = typeof ChangeRingRequest_Action.REPLICAS;
+  export type ENABLE_TRANSACTIONS = typeof ChangeRingRequest_Action.ENABLE_TRANSACTIONS;
 }
 
 /** A planned or started ring change. */
@@ -277,7 +291,10 @@ export interface ChangeRingResponse {
   isBegun: boolean;
   /** The plan's effect on each node. */
   shares: NodeShare[];
-  /** Set if the resulting ring would tolerate fewer failures than its settings suggest. */
+  /**
+   * Set if the resulting ring would tolerate fewer failures than its settings suggest, or if
+   * the change cannot be undone.
+   */
   warning?: string | undefined;
 }
 
@@ -865,6 +882,7 @@ function createBaseDescribeClusterResponse(): DescribeClusterResponse {
     warningKinds: [],
     ringChange: undefined,
     toleratesZoneFailure: undefined,
+    transactionsEnabled: undefined,
   };
 }
 
@@ -956,6 +974,9 @@ export const DescribeClusterResponse: MessageFns<DescribeClusterResponse> = {
     }
     if (message.toleratesZoneFailure !== undefined) {
       writer.uint32(256).bool(message.toleratesZoneFailure);
+    }
+    if (message.transactionsEnabled !== undefined) {
+      writer.uint32(272).bool(message.transactionsEnabled);
     }
     return writer;
   },
@@ -1189,6 +1210,14 @@ export const DescribeClusterResponse: MessageFns<DescribeClusterResponse> = {
             message.toleratesZoneFailure = reader.bool();
             continue;
           }
+          case 34: {
+            if (tag !== 272) {
+              break;
+            }
+
+            message.transactionsEnabled = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1243,6 +1272,7 @@ export const DescribeClusterResponse: MessageFns<DescribeClusterResponse> = {
       ? RingChange.fromPartial(object.ringChange)
       : undefined;
     message.toleratesZoneFailure = object.toleratesZoneFailure ?? undefined;
+    message.transactionsEnabled = object.transactionsEnabled ?? undefined;
     return message;
   },
 };
