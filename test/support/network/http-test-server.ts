@@ -103,6 +103,7 @@ export class SingleReplicaEngine implements EngineService {
       readRepairs: 0,
       droppedReadRepairs: { repair: 0, comparison: 0 },
       lostBacklogs: 0,
+      transactions: { intents: 0, restarts: 0, recovered: 0, blockedMs: 0 },
     };
     return { ...counts, takesWrites: true, disk: undefined };
   }

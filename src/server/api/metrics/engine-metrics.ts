@@ -78,6 +78,7 @@ export async function writeEngine(text: PrometheusText, engine: EngineService): 
     perTarget(({ dirtyTokens }) => dirtyTokens.length),
   );
   writeStats(text, stats);
+  writeTransactions(text, stats);
   writeZones(text, cluster);
   writeWarnings(text, cluster);
   writeHealth(text, engine, cluster.nodes.find(({ name }) => name === node)?.health);
@@ -180,6 +181,27 @@ function writeStats(text: PrometheusText, stats: EngineStats): void {
     'quorate_disk_commit_duration_seconds',
     'Time to make a group of writes durable.',
     disk === undefined ? [] : [[disk.commits]],
+  );
+}
+
+function writeTransactions(text: PrometheusText, { transactions }: EngineStats): void {
+  text.gauge('quorate_transaction_intents', 'Intents of unfinished transactions on this node.', [
+    [transactions.intents],
+  ]);
+  text.counter(
+    'quorate_transaction_restarts_total',
+    'Times that a transaction coordinated by this node started again, usually after a conflict.',
+    [[transactions.restarts]],
+  );
+  text.counter(
+    'quorate_transactions_recovered_total',
+    'Transactions that this node aborted or completed because their coordinator failed or was slow.',
+    [[transactions.recovered]],
+  );
+  text.gauge(
+    'quorate_transaction_blocked_seconds',
+    'Age of the oldest intent whose recovery fails, so that its key is blocked; 0 if there is none. `quorate status` names the cause.',
+    [[transactions.blockedMs / 1_000]],
   );
 }
 

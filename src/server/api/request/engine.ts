@@ -53,6 +53,16 @@ export interface EngineStats {
   readonly droppedReadRepairs: Readonly<Record<'repair' | 'comparison', number>>;
   /** How often this node found that its own or another node's hints may be lost. */
   readonly lostBacklogs: number;
+  readonly transactions: {
+    /** Intents that this node's replica holds. */
+    readonly intents: number;
+    /** Attempts that this node's transactions gave up, to start again. */
+    readonly restarts: number;
+    /** Transactions that this node aborted or completed for their coordinator. */
+    readonly recovered: number;
+    /** The age of the oldest intent whose recovery has failed; 0 if there is none. */
+    readonly blockedMs: number;
+  };
   /** False while the disk is full. */
   readonly takesWrites: boolean;
   /** `undefined` with in-memory storage. */
