@@ -54,11 +54,14 @@ export class TestNode {
   async listen(): Promise<void> {
     const { name, mode, dataDirectory, realtimeMs, onEnd } = this.#options;
     const clock = new ScopedClock(new SystemClock(), () => realtimeMs() + this.skewMs);
+    const directory = dataDirectory === undefined ? this.#memory.open(clock) : undefined;
+    // A cluster with a preassigned ID has no founder, which would enable transactions.
+    directory?.enableTransactions();
     const node = await QuorateNode.open(
       {
         logger: silentLogger,
         clock,
-        ...(dataDirectory === undefined && { directory: this.#memory.open(clock) }),
+        ...(directory && { directory }),
         onDiskFailure: onEnd,
         onOutdated: onEnd,
       },
