@@ -119,8 +119,8 @@ export const packageHomes: Record<string, readonly string[]> = {
   yargs: ['cli/framework/command-help'],
   'csv-parse': ['cli/backup/formats/csv'],
   '@exodus/bytes': ['cli/backup/formats/import-'],
-  dotenv: ['cli/backup/formats/env'],
-  'properties-file': ['cli/backup/formats/properties'],
+  dotenv: ['cli/backup/formats/assignments'],
+  'properties-file': ['cli/backup/formats/assignments'],
   'string-width': ['cli/framework/table'],
 };
 

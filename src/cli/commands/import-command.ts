@@ -3,12 +3,12 @@ import { limitYoungGeneration } from '../../runtime/heap-growth.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { CoordinatorPool } from '../backup/coordinator-pool.ts';
 import { inputFlags } from '../backup/formats/import-flags.ts';
-import { ImportReport } from '../backup/import-report.ts';
+import { type CommandWith, ImportReport } from '../backup/import-report.ts';
 import type { ImportSource } from '../backup/import-source.ts';
 import { Importer } from '../backup/importer.ts';
-import { defineCommand } from '../framework/command.ts';
+import { defineCommand, type RawArguments } from '../framework/command.ts';
 import { usageError } from '../framework/exit-code.ts';
-import { clientFlags, required, toggle } from '../framework/flags.ts';
+import { clientFlags, kebab, required, toggle } from '../framework/flags.ts';
 import { ProgressLine } from '../framework/progress-line.ts';
 import type { Session } from '../framework/session.ts';
 import { printRows, type Rows } from '../framework/table.ts';
@@ -40,11 +40,12 @@ export const importCommand = defineCommand({
     ['$0 import cluster.ndjson --as-new', 'also restore keys deleted since the export'],
     ['$0 import cluster.ndjson --verify', 'check a backup for edits and truncation'],
     ['$0 import settings.csv --overwrite', 'a spreadsheet with key and value columns'],
+    ['$0 import - --format env < settings', 'a pipe has no extension, so name its format'],
   ],
   notes:
-    'An export keeps its versions and never replaces newer records, so it is safe to import again. Records without versions are new writes, as with --as-new. An ambiguous file is refused before anything is written. Invalid records are skipped and reported by line. The exit code is 4 if the file is refused or incomplete or records were skipped, 3 if records are only ahead of the clock, and 5 if the cluster failed after records may have been stored.',
+    'An export keeps its versions and never replaces newer records, so it is safe to import again. Records without versions are new writes, as with --as-new. CSV needs a header with key and value, the column flags or --headerless. A file with several readings is refused before anything is written, with the command for each. Invalid records are skipped and reported by line. The exit code is 4 if the file is refused or incomplete or records were skipped, 3 if records are only ahead of the clock, and 5 if the cluster failed after records may have been stored.',
   refusedSettings: { consistency: { advice, overriddenBy: 'verify', defaultValue: quorumOrLess } },
-  run: async (args, session, execution) => {
+  run: async (args, session, execution, typed = new Map()) => {
     limitYoungGeneration();
     if (['-', '/dev/stdin'].includes(args.file) && session.isConsole) {
       throw usageError('the console reads its commands from stdin: name a file to import');
@@ -53,7 +54,7 @@ export const importCommand = defineCommand({
     const { ImportSource } = await import('../backup/import-source.ts');
     const clock = new SystemClock();
     const say = (line: string): void => session.say(line);
-    const report = new ImportReport(say);
+    const report = new ImportReport(say, commandWith(typed, session.isConsole));
     const source = new ImportSource(args.file, { ...args, nowMs: clock.realtimeMs() }, report);
     const job = { session, source };
     if (args.verify) {
@@ -92,6 +93,29 @@ const newerKept =
 
 const possiblyDeleted =
   'quorate: this cluster may have deleted the skipped keys; --as-new brings them back, and --foreign imports a file from another cluster, or one that is newer than the snapshots that this cluster was restored from';
+
+/** Repeats every typed flag, because a command without its `--dry-run` or `--prefix` would do harm. */
+function commandWith(typed: RawArguments, isConsole: boolean): CommandWith {
+  const word = (text: string): string => {
+    if (/^[\w./][\w@%+:,./-]*$|^-$/.test(text)) return text;
+    if (isConsole && text.includes("'")) return `"${text.replace(/["\\]/g, '\\$&')}"`;
+    return `'${text.replaceAll("'", "'\\''")}'`;
+  };
+  const flag = ([name, given]: [string, unknown]): string => {
+    if (importCommand.flags[name]?.isSwitch) return `--${given ? '' : 'no-'}${kebab(name)}`;
+    const value = name === 'secret' ? 'TOKEN' : String(given).replace(/^\t$/, 'tab');
+    // A shell removes the quotes, so only `=` keeps such a value from being read as a flag.
+    return `--${kebab(name)}${value.startsWith('-') && !isConsole ? '=' : ' '}${word(value)}`;
+  };
+  return (changes) => {
+    const { file, ...flags } = { ...Object.fromEntries(typed), ...changes };
+    const words = Object.entries(flags)
+      .filter(([, given]) => given !== undefined)
+      .map(flag);
+    const path = word(String(file).replace(/^-(?=.)/, './-'));
+    return [isConsole ? 'import' : 'quorate import', path, ...words].join(' ');
+  };
+}
 
 interface Job {
   readonly session: Session;

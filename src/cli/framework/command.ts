@@ -99,11 +99,13 @@ export interface Command {
    * Returns the exit code. The caller reports thrown errors to the user.
    *
    * @param execution a command that can fail after a write runs its writes through this.
+   * @param typed the flags and arguments as the user typed them, without variables and defaults.
    */
   run(
     values: Readonly<Record<string, unknown>>,
     session: Session,
     execution: Execution,
+    typed?: RawArguments,
   ): Promise<ExitCode> | ExitCode;
 }
 
@@ -123,6 +125,7 @@ interface CommandDefinition<Positionals extends Flags, Options extends Flags>
     values: ValuesOf<Positionals & Options>,
     session: Session,
     execution: Execution,
+    typed?: RawArguments,
   ) => Promise<ExitCode> | ExitCode;
 }
 

@@ -55,10 +55,14 @@ const imports = [
       create_revision: 1,
       value: base64(value),
     }));
-    return JSON.stringify({ header: { revision: 1 }, kvs, count });
+    return JSON.stringify({ header: { cluster_id: 1 }, kvs, count });
   }),
   verify('consul.json', whole, (size) =>
-    JSON.stringify(times(size, (index) => ({ key: key(index), flags: 0, value: base64(value) }))),
+    JSON.stringify(
+      times(size, (index) => ({ key: key(index), flags: 0, value: base64(value) })),
+      undefined,
+      '\t',
+    ),
   ),
   verify('app.env', small, (size) => lines(size, (index) => `${key(index)}="${value}"`)),
   verify('app.properties', small, (size) => lines(size, (index) => `${key(index)}=${value}`)),

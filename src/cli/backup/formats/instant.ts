@@ -2,7 +2,6 @@
  * Parses times as databases and languages print them. `Date.parse` alone would guess: it reads a
  * time without a zone as local time, and 01/02/2030 as January.
  */
-import { parseZonedTime } from '../../../runtime/format-time.ts';
 
 export const months = 'jan feb mar apr may jun jul aug sep oct nov dec'.split(' ');
 
@@ -41,7 +40,6 @@ const offset =
   /^(?:Z|(?:GMT|UTC|[A-Z]{3,5} )?([+-])(\d\d|\d(?!\d)):?([0-5]\d)?)(?:\[.+\]| \(.+\)| [A-Z]{3,5}| [+-]\d+)?(?: m=\S+)?$/i;
 /** Seconds, milliseconds, microseconds or nanoseconds: from 2001 to 2286, their lengths differ. */
 const unixTime = /^([1-9]\d{9})(?:(\d{3})(?:\d{3}){0,2}(?:\.\d+)?|\.(\d+))?$/;
-const hourMs = 3_600_000;
 const textLengthMax = 128;
 
 /** Milliseconds since 1970, or the reason why the text names no instant. */
@@ -52,17 +50,21 @@ export function parseInstant(text: string): number | string {
   const fields = layouts.find((layout) => layout.test(spaced))?.exec(spaced)?.groups;
   if (fields === undefined) return 'is not in a known format';
   if (!fields['zone']) return 'has no time zone';
-  const localMs = parseZonedTime(isoText(fields));
-  return localMs === undefined ? 'is not a valid time' : inZone(localMs, fields['zone']);
+  const local = localTime(fields);
+  return local === undefined ? 'is not a valid time' : inZone(local, fields['zone']);
 }
 
-/** The date and time in ISO 8601, as if they were in UTC. */
-function isoText(fields: Readonly<Record<string, string | undefined>>): string {
-  const { year, month = '', day = '', hour, minute, second = '00', fraction, half } = fields;
-  const monthNumber = Number(month) || months.indexOf(month.toLowerCase()) + 1;
-  const hours = half ? hourOfDay(Number(hour), half) : Number(hour);
-  const pad = (part: number | string): string => String(part).padStart(2, '0');
-  return `${year}-${pad(monthNumber)}-${pad(day)}T${pad(hours)}:${minute}:${second}.${threeDigits(fraction)}Z`;
+function localTime(fields: Record<string, string | undefined>): Temporal.PlainDateTime | undefined {
+  const { year, month = '', day, hour, minute, second = 0, fraction, half } = fields;
+  const date = [year, Number(month) || months.indexOf(month.toLowerCase()) + 1, day];
+  const time = [half ? hourOfDay(Number(hour), half) : hour, minute, second, threeDigits(fraction)];
+  try {
+    return new Temporal.PlainDateTime(
+      ...([...date, ...time].map(Number) as [number, number, number]),
+    );
+  } catch {
+    return undefined;
+  }
 }
 
 function hourOfDay(hour: number, half: string): number {
@@ -75,41 +77,21 @@ function threeDigits(fraction = ''): string {
   return fraction.padEnd(3, '0').slice(0, 3);
 }
 
-function inZone(localMs: number, zone: string): number | string {
-  const offsetMs = parseOffset(zone);
-  if (offsetMs !== undefined) return localMs - offsetMs;
-  const offsetAt = regionOffsets(zone);
-  if (offsetAt === undefined) return 'has an unknown or ambiguous time zone';
-  // A clock change within a day of the time gives two candidates.
-  const offsets = new Set([-24, 24].map((hours) => offsetAt(localMs + hours * hourMs)));
-  const [only, rival] = [...offsets].filter((each) => offsetAt(localMs - each) === each);
-  if (only !== undefined && rival === undefined) return localMs - only;
-  return 'is skipped or repeated by a clock change';
-}
-
-function parseOffset(zone: string): number | undefined {
+function inZone(local: Temporal.PlainDateTime, zone: string): number | string {
+  const [match, sign = '+', hours = 0, minutes = 0] = offset.exec(zone) ?? [];
   const named = zoneHours.get(zone.toUpperCase());
-  if (named !== undefined) return named * hourMs;
-  const [match, sign, hours = 0, minutes = 0] = offset.exec(zone) ?? [];
-  if (match === undefined || Number(hours) > 23) return undefined;
-  return (sign === '-' ? -1 : 1) * (Number(hours) * hourMs + Number(minutes) * 60_000);
-}
-
-/** Creating a formatter is slow, and a file normally has one region. */
-let lastRegion: { readonly name: string; readonly format: Intl.DateTimeFormat } | undefined;
-
-/** The offset of a region such as Europe/Paris at any time; `undefined` if it is unknown. */
-function regionOffsets(name: string): ((timeMs: number) => number) | undefined {
-  // Intl would also accept ambiguous abbreviations.
-  if (!name.includes('/')) return undefined;
-  try {
-    if (lastRegion?.name !== name) {
-      const options = { timeZone: name, timeZoneName: 'longOffset' } as const;
-      lastRegion = { name, format: new Intl.DateTimeFormat('en', options) };
-    }
-  } catch {
-    return undefined;
+  if (named !== undefined || (match !== undefined && Number(hours) <= 23)) {
+    const eastMinutes = Number(`${sign}1`) * (Number(named ?? hours) * 60 + Number(minutes));
+    return local.toZonedDateTime('UTC').epochMilliseconds - eastMinutes * 60_000;
   }
-  const { format } = lastRegion;
-  return (timeMs) => parseOffset(format.format(timeMs).replace(/.* /, '')) ?? Number.NaN;
+  try {
+    // Only a region has a slash. Temporal would also accept ambiguous abbreviations.
+    const region = zone.includes('/') ? zone : '';
+    const timeMs = (disambiguation: 'earlier' | 'later'): number =>
+      local.toZonedDateTime(region, { disambiguation }).epochMilliseconds;
+    const earlierMs = timeMs('earlier');
+    return earlierMs === timeMs('later') ? earlierMs : 'is skipped or repeated by a clock change';
+  } catch {
+    return 'has an unknown or ambiguous time zone';
+  }
 }

@@ -3,9 +3,10 @@
  * separately, which bounds the heap, gives errors a line number, and keeps long numbers exact.
  */
 import { decodeText } from '../../../base/bytes.ts';
-import { notUtf8, UnreadableInput } from './import-item.ts';
-import { foreignSyntaxAt } from './json-syntax.ts';
-import { isWhitespace, lineFeed, recordBytesMax } from './lines.ts';
+import type { Chunked } from './chunked.ts';
+import type { ImportInput } from './import-input.ts';
+import { notUtf8Error, type Reading, UnreadableInput } from './import-item.ts';
+import { type FileLine, isWhitespace, lineFeed, linesOf, recordBytesMax } from './lines.ts';
 
 /** The text of a JSON value, and the line on which it starts. */
 export interface JsonText {
@@ -18,6 +19,9 @@ export interface JsonMember extends JsonText {
   readonly name: string;
 }
 
+export const documentMebibytesMax = 256;
+export const asSequence: Reading = ['each top-level value is a record', { format: 'jsonl' }];
+
 /** @throws UnreadableInput naming the line, if the text is not one object or array. */
 export function* membersOf(text: JsonText): Generator<JsonMember> {
   const scanner = new Scanner(text);
@@ -29,8 +33,7 @@ export function* membersOf(text: JsonText): Generator<JsonMember> {
     yield { name, ...scanner.value() };
     if (scanner.peek() !== close) scanner.expect(',');
   }
-  if (scanner.peek() !== '')
-    throw scanner.error('the end of the document (--format jsonl reads a sequence of records)');
+  if (scanner.peek() !== '') throw scanner.error('the end of the document', [asSequence]);
 }
 
 /** The last member of an object with a name, as `JSON.parse` would choose. */
@@ -44,6 +47,32 @@ export function memberOf(object: JsonText, name: string): JsonText | undefined {
 export function* valuesOf(text: JsonText): Generator<JsonText> {
   const scanner = new Scanner(text);
   while (scanner.peek() !== '') yield scanner.value();
+}
+
+/** Splits JSON Lines. Values that start with a lone bracket are indented, and are read into memory. */
+export async function* recordsOf(input: ImportInput): Chunked<Pick<FileLine, 'bytes' | 'number'>> {
+  if (!/^\s*[[{][ \t]*[\r\n]/.test(input.head)) return yield* linesOf(input.chunks());
+  const values = valuesOf({ bytes: await input.readAll(documentMebibytesMax), line: 1 });
+  yield values.map(({ bytes, line }) => ({ bytes, number: line }));
+}
+
+/** Syntax that people expect JSON to allow, and that the parser's own message does not name. */
+const mistakes: readonly (readonly [RegExp, string])[] = [
+  [/(^|[:,[])\s*-?(NaN|Infinity)\b/, 'NaN and Infinity are not JSON: write null or a string'],
+  [/\/[/*]|^#/, 'comments are not allowed'],
+  [/^(```|~~~)/, 'a Markdown code fence is not allowed'],
+  [/,\s*[\]}]|[\]}],\s*$/, 'remove the trailing comma'],
+  [/'/, 'strings need double quotes'],
+];
+
+/** The common mistake near the start of invalid JSON, if it has one. */
+export function mistakeIn(text: string): string | undefined {
+  // Escapes go first, so that strings need no backtracking.
+  const syntax = text
+    .slice(0, 65_536)
+    .replace(/\\./g, '')
+    .replace(/"[^"]*("|$)/g, '""');
+  return mistakes.find(([pattern]) => pattern.test(syntax))?.[1];
 }
 
 /** The first character of a JSON text, which tells its type. */
@@ -85,7 +114,7 @@ class Scanner {
   name(): string {
     if (this.peek() !== '"') throw this.error('a name in double quotes');
     const text = decodeText(this.value().bytes.subarray(0, recordBytesMax));
-    if (text === undefined) throw new UnreadableInput(`line ${this.#line}: ${notUtf8}`);
+    if (text === undefined) throw notUtf8Error(this.#line);
     this.expect(':');
     try {
       return JSON.parse(text) as string;
@@ -110,11 +139,12 @@ class Scanner {
     return { bytes: this.#bytes.subarray(start, this.#at), line };
   }
 
-  error(expected: string): UnreadableInput {
-    const foreign = foreignSyntaxAt(this.#bytes.toString('latin1', this.#at, this.#at + 3));
+  error(expected: string, readings: readonly Reading[] = []): UnreadableInput {
+    const mistake = mistakeIn(this.#bytes.toString('latin1', this.#at, this.#at + 3));
     const cause = this.#at < this.#bytes.length ? 'invalid' : 'truncated';
     return new UnreadableInput(
-      `line ${this.#line}: ${cause} JSON, ${foreign ?? `expected ${expected}`}`,
+      `line ${this.#line}: ${cause} JSON, ${mistake ?? `expected ${expected}`}`,
+      mistake ? [] : readings,
     );
   }
 

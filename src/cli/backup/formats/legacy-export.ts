@@ -16,8 +16,8 @@ import { elementsOf } from './chunked.ts';
 import { hasChecksum } from './export-format.ts';
 import type { ImportInput } from './import-input.ts';
 import { type ImportRecord, type ReadContext, UnreadableInput } from './import-item.ts';
+import { recordsOf } from './json-members.ts';
 import { firstRecordOf, parseRecord } from './json-record.ts';
-import { recordsOf } from './lines.ts';
 
 export interface LegacyOptions {
   /** Whether the export is from data format 1; detected by default. */
@@ -45,9 +45,10 @@ export async function legacyMapperFor(
   const survey = await surveyKeys(input, numberPrefixes ?? []);
   const isLegacy = legacyKeys ?? survey.isLegacy;
   if (isLegacy === undefined && survey.hasNumberKeys) {
-    throw new UnreadableInput(
-      'it may be an export of the first release, which stored number keys as bytes; pass --legacy-keys yes if it is, or --legacy-keys no',
-    );
+    throw new UnreadableInput('its number keys depend on the release that exported it', [
+      ['the first release exported it, which stored number keys as bytes', { legacyKeys: 'yes' }],
+      ['a later release exported it', { legacyKeys: 'no' }],
+    ]);
   }
   if (!isLegacy) return undefined;
   const isLive = (key: Uint8Array): boolean => survey.liveKeys.has(bytesToMapKey(key));
@@ -78,7 +79,7 @@ export function mayBeLegacy(head: string): boolean {
 async function surveyKeys(input: ImportInput, prefixes: readonly Uint8Array[]): Promise<KeySurvey> {
   await input.allowRereading();
   const survey = new KeySurvey(prefixes);
-  for await (const { bytes } of elementsOf(recordsOf(input.chunks()))) {
+  for await (const { bytes } of elementsOf(recordsOf(input))) {
     const fields = parseRecord(bytes);
     if (typeof fields === 'string') continue;
     const entry = entryFromFields(fields);

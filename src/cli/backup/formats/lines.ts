@@ -54,77 +54,8 @@ function join(parts: readonly Buffer[]): Buffer {
   return (parts.length === 1 ? parts[0] : undefined) ?? Buffer.concat(parts);
 }
 
-/** The text of one JSON record, and its first line. */
-type RecordText = Pick<FileLine, 'number' | 'bytes'>;
-
-/**
- * Splits a stream into JSON records: one on each line, or indented as `jq` prints them. An indented
- * record runs from a bracket alone on its line to the next bracket in the first column.
- */
-export async function* recordsOf(chunks: AsyncIterable<Buffer>): Chunked<RecordText> {
-  let open: IndentedRecord | undefined;
-  function* group(lines: Iterable<FileLine>): Iterable<RecordText> {
-    for (const line of lines) {
-      const first = String.fromCharCode(line.bytes?.[0] ?? 0);
-      const isOpening = '{['.includes(first);
-      // The previous record lacks its closing bracket.
-      if (isOpening && open) yield open;
-      if (isOpening) open = indentedRecordAt(line);
-      open?.add(line.bytes);
-      if (open && !'}]'.includes(first)) continue;
-      yield open ?? line;
-      open = undefined;
-    }
-  }
-  yield* mapChunks(linesOf(withLineFeeds(chunks)), group);
-  if (open) yield [open];
-}
-
-/** Converts CR and CRLF to LF. JSON strings cannot contain either. */
-async function* withLineFeeds(chunks: AsyncIterable<Buffer>): AsyncIterable<Buffer> {
-  let isAfterReturn = false;
-  for await (const chunk of chunks) {
-    const rest = isAfterReturn && chunk[0] === lineFeed ? chunk.subarray(1) : chunk;
-    isAfterReturn = chunk.at(-1) === 0x0d;
-    if (!rest.includes(0x0d)) yield rest;
-    else yield Buffer.from(rest.toString('latin1').replace(/\r\n?/g, '\n'), 'latin1');
-  }
-}
-
-/** Starts an indented record if the line's opening bracket stands alone. */
-function indentedRecordAt({ bytes, number }: FileLine): IndentedRecord | undefined {
-  return isBlank(bytes, 1) ? new IndentedRecord(number) : undefined;
-}
-
-class IndentedRecord implements RecordText {
-  readonly number: number;
-  /** Grows by doubling. A buffer for each line would take a hundred times the size of a blank one. */
-  #buffer = Buffer.alloc(0);
-  #length = 0;
-
-  constructor(number: number) {
-    this.number = number;
-  }
-
-  get bytes(): Buffer | undefined {
-    return this.#length <= recordBytesMax ? this.#buffer.subarray(0, this.#length) : undefined;
-  }
-
-  add(line: Buffer | undefined): void {
-    const start = this.#length;
-    this.#length += (line?.length ?? recordBytesMax) + 1;
-    if (line === undefined || this.#length > recordBytesMax) return;
-    if (this.#length > this.#buffer.length)
-      this.#buffer = Buffer.concat([this.#buffer], 2 * this.#length);
-    this.#buffer[start + line.copy(this.#buffer, start)] = lineFeed;
-  }
-}
-
-/** Whether a line has only whitespace from `start` on. */
-export function isBlank(bytes: Buffer | undefined, start = 0): boolean {
-  if (bytes === undefined) return false;
-  for (let at = start; at < bytes.length; at++) if (!isWhitespace(bytes[at])) return false;
-  return true;
+export function isBlank(bytes: Buffer | undefined): boolean {
+  return bytes?.every(isWhitespace) === true;
 }
 
 export function isWhitespace(byte: number | undefined): boolean {

@@ -42,8 +42,8 @@ describe('delimited text', () => {
 
   it('names an unclosed quote that over 8 MiB follow, but none for a long line', async () => {
     const rest = 'x'.repeat(9_000_000);
-    const { messages } = await read('a.tsv', `"key"\t"value"\n"a"\t"b\n${rest}`);
-    assert.match(messages, /line 2: a quote is not closed .* or it exceeds the limit of 8 MiB/);
+    const { messages } = await read('a.csv', `key,value\na,"b\n${rest}`);
+    assert.match(messages, /line 2: a quote is not closed .*, or it exceeds the limit of 8 MiB/);
     assert.match((await read('a.csv', `key,value\na,${rest}`)).messages, /line 2: it exceeds/);
   });
 });
@@ -51,13 +51,19 @@ describe('delimited text', () => {
 it('reads an exported variable with many equals signs', async () => {
   const value = `x${'='.repeat(1_000_000)}`;
   assert.deepEqual((await read('a.env', `export A=${value}`)).values, { A: value });
-  const { messages } = await read('a.env', `export A=${value} B=1`);
-  assert.match(messages, /several shell assignments/);
 });
 
 it('reads a variable of two lines with many escaped quotes', async () => {
   const value = `${"it\\'s ".repeat(20_000)}\nb`;
-  assert.deepEqual((await read('a.env', `A='${value}'`)).values, { A: value });
+  const readAs = (format: 'env' | 'python-dotenv') =>
+    readImport(join(folder.path, 'a'), `A='${value}'`, { format });
+  assert.deepEqual((await readAs('env')).values, { A: value });
+  assert.deepEqual((await readAs('python-dotenv')).values, { A: value.replaceAll('\\', '') });
+});
+
+it('reads a property that fills its file with escapes', async () => {
+  const { messages } = await read('a.properties', `a=${'\\n'.repeat(2_000_000)}`);
+  assert.match(messages, /line 1 is invalid: .*limit/);
 });
 
 it('numbers the lines of properties, and yields the last assignments in order', async () => {
@@ -79,8 +85,9 @@ describe('a heap of 48 MB', () => {
   for (const [name, content] of Object.entries({
     'blank.properties': `a=1${blankLines}`,
     'comments.properties': `a=1\n${'#\n'.repeat(600_000)}`,
+    'comments.env': `a=1\r\n${'#\r\n'.repeat(1_300_000)}`,
     'object.csv': `key,value,n\na,1,{${'a:1 '.repeat(600_000)}`,
-    'indented.jsonl': `{"key":"a","value":"1"}\n{\n "key":"a",${blankLines} "value":"1"\n}\n`,
+    'indented.jsonl': `{\n "key":"a",${blankLines} "value":"1"\n}\n`,
   })) {
     it(`is enough for ${name}`, () => {
       const path = join(folder.path, name);

@@ -10,8 +10,8 @@ import { temporaryFolder } from '../../../support/processes.ts';
 
 const folder = temporaryFolder();
 after(() => folder.remove());
-const read = (content: string | Uint8Array, options?: Partial<SourceOptions>) =>
-  readImport(join(folder.path, 'input'), content, options);
+const read = (content: string | Uint8Array, options?: Partial<SourceOptions>, name = 'input') =>
+  readImport(join(folder.path, name), content, options);
 
 describe('import formats', () => {
   const expected = { city: '(à Zürich), "CH"', zip: '007' };
@@ -23,10 +23,9 @@ describe('import formats', () => {
   const cell = '"(à Zürich), ""CH"""';
   const samples = {
     CSV: `key,value\ncity,${cell}\nzip,007\n`,
-    'CSV without a header': `city,${cell}\nzip,007\n`,
     'padded CSV': `key, value\ncity, ${cell}\nzip, 007\n`,
     'a spreadsheet': `sep=;\nSettings;;;\n;;;\nNote;Value;Key;\nx;${cell};city;\n;;;\n;007;zip;\n`,
-    TSV: `city\t${expected.city}\nzip\t007\n`,
+    TSV: `key\tvalue\ncity\t${expected.city}\nzip\t007\n`,
     'a JSON object': JSON.stringify(expected),
     'an indented JSON object': JSON.stringify(expected, undefined, 2),
     'a JSON array': JSON.stringify(pairs, undefined, 2),
@@ -53,26 +52,28 @@ describe('import formats', () => {
       const windows = `\ufeff${text.replaceAll('\n', '\r\n')}\r\n`;
       const utf16 = Buffer.from(windows, 'utf16le');
       for (const content of [text, text.trimEnd(), windows, utf16, gzipSync(utf16)]) {
-        const { values, code, messages } = await read(content);
+        const { values, code, messages } = await read(
+          content,
+          {},
+          name === '.env' ? name : 'input',
+        );
         assert.deepEqual([values, code], [expected, 0], messages);
       }
     });
   }
-
-  it('rejects a list table whose rows end in carriage returns', async () => {
-    const { messages } = await read(`${'a'.padEnd(24)}  1\r`.repeat(2), { format: 'list' });
-    assert.match(messages, /line 1 .* several rows/);
-  });
 
   it('reads UTF-16 without a byte order mark only if it is named', async () => {
     for (const key of ['city', 'город']) {
       const littleEndian = Buffer.from(`${key},é\nzip,007\n`, 'utf16le');
       const files = { 'utf-16le': littleEndian, 'utf-16be': Buffer.from(littleEndian).swap16() };
       for (const [encoding, content] of Object.entries(files)) {
-        const { values, code, messages } = await read(content);
+        const { values, code, offered } = await read(content);
         assert.deepEqual([values, code === 0], [{}, false]);
-        assert.match(messages, /NUL bytes.*--encoding/);
-        assert.deepEqual((await read(content, { encoding })).values, { [key]: 'é', zip: '007' });
+        assert.ok(offered.some((options) => options.encoding === encoding));
+        assert.deepEqual((await read(content, { encoding, headerless: true })).values, {
+          [key]: 'é',
+          zip: '007',
+        });
       }
     }
   });
@@ -81,15 +82,15 @@ describe('import formats', () => {
     for (const content of ['value,ttl\nZürich,1h\n', 'ttl,value\n1h,Zürich\n']) {
       const { values, messages } = await read(content);
       assert.deepEqual(values, {});
-      assert.match(messages, /may be a header/);
+      assert.match(messages, /no CSV header/);
     }
   });
 
-  it('skips only the line with an invalid byte in UTF-8 with a byte order mark', async () => {
+  it('names the line with an invalid byte in UTF-8, and stores nothing', async () => {
     const content = Buffer.from('\xef\xbb\xbfkey,value\na,1\nb,\xe9\nc,3\n', 'latin1');
     const { values, messages } = await read(content);
-    assert.deepEqual(values, { a: '1', c: '3' });
-    assert.match(messages, /line 3 is invalid: it is not UTF-8/);
+    assert.deepEqual(values, {});
+    assert.match(messages, /line 3: it is not UTF-8/);
   });
 
   it('names the cause if UTF-16 is truncated', async () => {
@@ -131,7 +132,7 @@ describe('import formats', () => {
     const long = '12345678901234567890';
     const { values } = await read(`{"__proto__": {"id": ${long}, "a b": null}}`);
     assert.deepEqual(Object.entries(values), [['__proto__', `{"id":${long},"a b":null}`]]);
-    assert.deepEqual((await read(`{"key":${long},"value":${long}}`)).values, { [long]: long });
+    assert.deepEqual((await read(`[{"key":${long},"value":${long}}]`)).values, { [long]: long });
     assert.deepEqual((await read('key, value\n/a, (b)\n_c, à')).values, { '/a': '(b)', _c: 'à' });
   });
 
@@ -160,7 +161,7 @@ describe('import formats', () => {
       '"expires_at":"1970-01-01T00:01:01Z"',
     ]) {
       const record = `{"key":"a","kind":"json","value":12345678901234567890,${expiry}}`;
-      const { entries, values } = await read(record);
+      const { entries, values } = await read(record, { format: 'jsonl' });
       assert.deepEqual([values, entries[0]?.expireTimeMs], [{ a: '12345678901234567890' }, 61_000]);
     }
   });
@@ -182,98 +183,49 @@ describe('import formats', () => {
     assert.equal(entries[0]?.expireTimeMs, 2_000);
   });
 
-  const strayQuotes = 'key\tvalue\na\t"open\nb\tplain\nc\t24"\n';
-  const encoded = '{\n "key": "YQ==",\n "create_revision": 2,\n "flags": 0,\n "value": "MQ=="\n}\n';
-  const ambiguous: readonly (readonly [string, Partial<SourceOptions>, object])[] = [
-    [strayQuotes, { format: 'unquoted' }, { a: '"open', b: 'plain', c: '24"' }],
-    ['a|"open\nb|24"\n', { format: 'unquoted' }, { a: '"open', b: '24"' }],
-    ['db,Host=a;Port=1\n', { delimiter: ',' }, { db: 'Host=a;Port=1' }],
-    ['a|Hi, you\n', { delimiter: '|' }, { a: 'Hi, you' }],
-    ['A=1\t# note\n', { format: 'env' }, { A: '1' }],
-    ['YQ==,1\n', { format: 'csv' }, { 'YQ==': '1' }],
-    [`${'a=b'.padEnd(24)}  c\n`, { format: 'list' }, { 'a=b': 'c' }],
-    [encoded.repeat(2), { format: 'etcd' }, { a: '1' }],
-    [encoded.replace('create_revision', 'index').repeat(2), { format: 'consul' }, { 'YQ==': '1' }],
-  ];
-  for (const [text, options, values] of ambiguous) {
-    it(`reads ${JSON.stringify(text).slice(0, 50)} only with ${Object.values(options)}`, async () => {
-      const refused = await read(text);
-      assert.deepEqual([refused.entries, refused.code], [[], 4]);
-      assert.match(refused.messages, /--format|--delimiter/);
-      const chosen = await read(text, options);
-      assert.deepEqual([chosen.values, chosen.code], [values, 0], chosen.messages);
-    });
-  }
-
-  it('does not split a CSV row at a bar between quotes', async () => {
-    for (const [text, value] of [
-      ['a,{"roles":"x|y"}\n', '{"roles":"x|y"}'],
-      ['a,"x|y"\n', 'x|y'],
-      ['a|{"x":1,"y":2}\n', '{"x":1,"y":2}'],
-    ] as const) {
-      const { values, code, messages } = await read(text);
-      assert.deepEqual([values, code], [{ a: value }, 0], messages);
-    }
-    assert.match((await read('Monitor, 24";199\n')).messages, /--delimiter/);
-    assert.match((await read('a|b,{"x":1}\n')).messages, /--delimiter/);
-  });
-
-  it('stores nothing from a TSV file whose stray quotes are beyond the sample', async () => {
-    const { entries, messages } = await read(
-      `${`k\t${'v'.repeat(99)}\n`.repeat(700)}a\t"x\nb\ty"\n`,
-    );
-    assert.deepEqual(entries, []);
-    assert.match(messages, /line 701: a quote may enclose a cell/);
-  });
-
-  it('reads a TSV file that fits only one dialect', async () => {
-    for (const [text, value] of [
-      ['key\tvalue\na\t"x\ny"\n', 'x\ny'],
-      ['"key"\t"value"\n"a"\t"x"\n', 'x'],
-      ['key\tvalue\na\tx or "y""\n', 'x or "y""'],
-      ['key\tvalue\na\tC:\\Users\\tom\n', 'C:\\Users\\tom'],
-      ['a\tx, y\n', 'x, y'],
-    ] as const) {
-      const { values, code, messages } = await read(text);
-      assert.deepEqual([values, code], [{ a: value }, 0], messages);
-    }
-  });
-
-  const invalid: readonly (readonly [string | Buffer, RegExp])[] = [
-    ['key,value\r\na,"1\r\n2"\r\n\r\nb,1,5\r\n', /line 5 .* too many columns/],
+  const invalid: readonly (readonly [string | Buffer, RegExp, name?: string])[] = [
+    ['key,value\r\na,"1\r\n2"\r\n\r\nb,1,5\r\n', /line 5 has too many columns/],
+    ['key|value\na|first\nsecond\n', /line 3 has too few columns/],
     ['key,value\na,1\nb,"open\nc,3\n', /line 3: a quote is not closed/],
-    [Buffer.from('key,value\na,\xfc\n', 'latin1'), /line 2 .* not UTF-8/],
+    [Buffer.from('key,value\na,\xfc\n', 'latin1'), /line 2: it is not UTF-8/],
+    [Buffer.from('key,value\na,1\nb,\xc3', 'latin1'), /line 3: it is not UTF-8/],
     ['key,value,ttl\na,1,soon\n', /line 2: its TTL is invalid/],
-    [`${'key'.padEnd(20)}  token  version  expires  value\n`, /use entries -o json/],
-    ['Option,Value\na,1\n', /"Option,Value" may be a header/],
-    ['config_key,value\na,1\n', /may be a header/],
-    ['key,ttl\na,1h\n', /"key,ttl" may be a header/],
-    ['Name;Expires at\na;2030-01-31T12:00:00Z\n', /"Name;Expires at" may be a header/],
-    [' key | value\n-----+------\n a   | 1\n', /may have padding/],
-    ['{"key":"a","version":"01a2831266d10000-replica0"}', /line 1 .* has no value/],
-    ['{"key":"a","value":"1","ttl":{"hours":1}}', /its TTL is invalid/],
+    ['key,ttl\na,1h\n', /starts with "key,ttl", and has no CSV header/],
+    ['PK\x03\x04\x14\0', /a workbook or an archive/],
+    [' key | value\n-----+------\n a   | 1\n', /line 2 has too few columns/],
+    ['{"key":"a","version":"01a2831266d10000-replica0"}', /line 1 .* has no value/, 'a.jsonl'],
+    ['{"key":"a","value":"1","ttl":{"hours":1}}', /its TTL is invalid/, 'a.jsonl'],
     ['{"key":"a","tombstone":false,"kind":"text","value":"1","ttl":"1h"}', /cannot have "ttl"/],
-    ['{\n "key": "a",\n "value": 1\n}\n{\n "key": "b"\n{\n "key": "c"\n}', /line 5 .*\n.*line 7 /],
-    ['a,b,c\n1,2,3\n', /format is not recognized/],
-    ['A="1\n2"\n\nnonsense\n', /line 4 .* not NAME=value/],
-    ['PASSWORD=a#b\n', /line 1 .*quote the value/],
-    ['A="open\nB=2\n', /line 1 .* quote is not closed/],
-    ['a\tone\\ntwo\n', /line 1 .*use list -o json/],
+    [
+      '{\n "key": "a",\n "value": 1\n}\n{\n "key": "b"\n{\n "key": "c"\n}',
+      /line 9: truncated JSON/,
+    ],
+    ['A="1\n2"\n\nnonsense\n', /line 4 .* not NAME=value/, '.env'],
+    ['PASSWORD=a#b\n', /line 1 .*quote the value/, '.env'],
+    ['A="open\nB=2\n', /line 1 .* quote is not closed/, '.env'],
     ['{\n"a": 1\n"b": 2}', /line 3: invalid JSON/],
     ['[{"key":"a","value":1},\n{"key":', /line 2: truncated JSON/],
-    ['{"key":"a","value":"\\ud800"}', /line 1 .* unpaired surrogate/],
+    ['{"key":"a","value":"\\ud800"}', /line 1 .* unpaired surrogate/, 'a.jsonl'],
     ['{"key":"a","tombstone":true,"format":3}', /needs a newer release/],
-    [`{"key":"a","value":${'['.repeat(1e5)}${']'.repeat(1e5)}}`, /line 1 .* nested deeper/],
-    [`{"key":"a","value":{"b":${'['.repeat(30)}${']'.repeat(30)},"b":1}}`, /line 1 .* 30 levels/],
-    [`{"key":"a","value":[${'{},'.repeat(2e6)}1]}`, /line 1 .* limit of 1048576 bytes/],
-    [`{"key":"a","value":"${'x'.repeat(9e6)}"}`, /line 1 .* limit of 8 MiB/],
+    [
+      `{"key":"a","value":${'['.repeat(1e5)}${']'.repeat(1e5)}}`,
+      /line 1 .* nested deeper/,
+      'a.jsonl',
+    ],
+    [
+      `{"key":"a","value":{"b":${'['.repeat(30)}${']'.repeat(30)},"b":1}}`,
+      /line 1 .* 30 levels/,
+      'a.jsonl',
+    ],
+    [`{"key":"a","value":[${'{},'.repeat(2e6)}1]}`, /line 1 .* limit of 1048576 bytes/, 'a.jsonl'],
+    [`{"key":"a","value":"${'x'.repeat(9e6)}"}`, /line 1 .* limit of 8 MiB/, 'a.jsonl'],
     [`{"a":["${'\\n'.repeat(4e6)}"]}`, /line 1 .* value exceeds the limit/],
-    ['// note\n{\n"a": 1\n}', /line 1: invalid JSON/],
+    ['// note\n{\n"a": 1\n}', /line 1: invalid JSON/, 'a.json'],
     [gzipSync('A=1\n').subarray(0, -3), /gzip data is truncated/],
   ];
-  for (const [content, message] of invalid) {
+  for (const [content, message, name] of invalid) {
     it(`reports ${message.source}`, async () => {
-      const { code, messages } = await read(content);
+      const { code, messages } = await read(content, {}, name);
       assert.match(messages, message);
       assert.equal(code, 4);
     });
@@ -323,9 +275,8 @@ describe('an export without checksums', () => {
 
   it('needs --legacy-keys only if its keys depend on a release that it does not reveal', async () => {
     const number = line('97', 97, 'x');
-    const { entries, messages } = await read(number);
-    assert.deepEqual(entries, []);
-    assert.match(messages, /--legacy-keys yes/);
+    const { entries, offered } = await read(number);
+    assert.deepEqual([entries, offered], [[], [{ legacyKeys: true }, { legacyKeys: false }]]);
     assert.deepEqual((await read(number, { legacyKeys: true })).values, { 97: 'x', a: 'x' });
     assert.deepEqual((await read(number, { legacyKeys: false })).values, { 97: 'x' });
     assert.deepEqual((await read(line('ab', 97, 'x'))).values, { ab: 'x' });

@@ -2,8 +2,9 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { readExpiry } from '../../../../../src/cli/backup/formats/expiry.ts';
 import { ExportTotals } from '../../../../../src/cli/backup/formats/export-format.ts';
+import type { UnreadableInput } from '../../../../../src/cli/backup/formats/import-item.ts';
 
-/** The expiry time that a field sets, or the message of the refusal. */
+/** The expiry time that a field sets, or the message and the readings of the refusal. */
 function read(field: string, text: string, dropsUnknownExpiry = false) {
   const ignore = () => undefined;
   try {
@@ -11,14 +12,16 @@ function read(field: string, text: string, dropsUnknownExpiry = false) {
       totals: new ExportTotals(),
       acceptsEdits: false,
       allowsIncomplete: false,
-      isDetected: true,
+      format: 'csv',
+      isFormatNamed: false,
       dropsUnknownExpiry,
       nowMs: 0,
       warn: ignore,
       omit: ignore,
     });
   } catch (error: unknown) {
-    return (error as Error).message;
+    const { message, readings } = error as UnreadableInput;
+    return `${message} ${JSON.stringify(readings)}`;
   }
 }
 
@@ -157,6 +160,7 @@ describe('an expiry that cannot be read', () => {
     ['valid_for', '60', /may be an expiry/],
     ['Ablauf', '31.01.1975', /may be an expiry/],
     ['end', '1975-01-31 12:00:00', /may be an expiry/],
+    ['duration', '30s', /may be an expiry/],
     ['keep', '30d', /may be an expiry/],
     ['retention', '30 days', /may be an expiry/],
     ['keep', '1 Year', /may be an expiry/],
@@ -171,7 +175,7 @@ describe('an expiry that cannot be read', () => {
   ] as const) {
     it(`is dropped only on request from ${field} ${text}`, () => {
       assert.match(String(read(field, text)), cause);
-      assert.match(String(read(field, text)), /--drop-unknown-expiry/);
+      assert.match(String(read(field, text)), /"dropUnknownExpiry":true/);
       assert.equal(read(field, text, true), undefined);
     });
   }
