@@ -102,6 +102,10 @@ function unquoteAsPython(quoted: string): string {
   return quoted.slice(1, -1).replace(escapes, (_, letter: string) => controls[letter] ?? letter);
 }
 
+function endsLine(text: string, at: number): boolean {
+  return text[at] === '\n' || (text[at] === '\r' && text[at + 1] !== '\n');
+}
+
 /**
  * Yields the invalid statements, and then the last assignment of each name, in the order of their lines.
  *
@@ -118,7 +122,7 @@ function* readStatements(
   const file = bytes.toString('latin1');
   let [line, counted] = [1, 0];
   for (const { 0: raw, index } of file.matchAll(statement)) {
-    for (; counted < index; counted++) if (file[counted] === '\n' || (file[counted] === '\r' && file[counted + 1] !== '\n')) line++;
+    for (; counted < index; counted++) if (endsLine(file, counted)) line++;
     const text = decodeText(Buffer.from(raw.replace(/\r\n?/g, '\n'), 'latin1'));
     if (text === undefined) throw notUtf8Error(line);
     const found = read(text, line);
