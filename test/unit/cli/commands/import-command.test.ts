@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { it } from 'node:test';
 import { importCommand } from '../../../../src/cli/commands/import-command.ts';
-import { splitWords } from '../../../../src/cli/console/console-words.ts';
+import { splitWords } from '../../../../src/cli/console/console-grammar.ts';
 import type { Word } from '../../../../src/cli/framework/command.ts';
 import { runWords } from '../../../../src/cli/framework/command-line.ts';
 import { commandLineSession, type Session } from '../../../../src/cli/framework/session.ts';
