@@ -4,6 +4,7 @@ import { miscountsIn } from './counter.ts';
 import { brokenChainsIn } from './counter-chain.ts';
 import type { Call } from './history.ts';
 import { linearizabilityOf } from './linearizability.ts';
+import { cyclesIn } from './serializability.ts';
 import { inventionsIn } from './values.ts';
 import { backwardsIn } from './version-order.ts';
 import { brokenWeakPromisesIn, type WeakLevelOptions } from './weak-levels.ts';
@@ -22,11 +23,12 @@ export interface SummaryRow {
   readonly failed: number;
 }
 
-/** Returns every violation of docs/develop/consistency.md in a history, checking each key separately. */
+/** Returns every violation of docs/develop/consistency.md in a history: of each key, and of its transactions. */
 export function problemsOf(calls: readonly Call[], options: CheckOptions = {}): string[] {
-  return [...callsByKey(calls)].flatMap(([key, ofKey]) =>
+  const ofKeys = [...callsByKey(calls)].flatMap(([key, ofKey]) =>
     problemsOfKey(ofKey, options).map((problem) => `key ${key}: ${problem}`),
   );
+  return [...ofKeys, ...cyclesIn(calls)];
 }
 
 function problemsOfKey(calls: readonly Call[], options: CheckOptions): string[] {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { anyContent, type Operation, type Result, tearsIn } from './export-instant.ts';
+import { anyContent, halvesIn, type Operation, type Result, tearsIn } from './export-instant.ts';
 
 /** The value of a version is its name, and `d` marks a tombstone. */
 function recordOf(version: string) {
@@ -35,6 +35,20 @@ describe('the checker of exports', () => {
     assert.equal(check(ordered, { a: '1' }), '');
     assert.equal(check(ordered, { a: '2' }), '');
     assert.equal(check(ordered, { a: '2', b: '3' }), '');
+  });
+
+  it('finds half a transaction, unless a later write or GC explains the missing record', () => {
+    const halves = (versions: Record<string, string>, purgedUpTo = '') => {
+      const records = new Map(Object.entries(versions).map(([key, each]) => [key, recordOf(each)]));
+      const exported = { startAt: 10, endAt: 100, records, purgedUpTo: () => purgedUpTo };
+      return halvesIn(exported, new Map(Object.entries({ a: '2', b: '4' }))).join('\n');
+    };
+    assert.equal(halves({ a: '1', b: '3' }), '');
+    assert.equal(halves({ a: '2', b: '4' }), '');
+    assert.equal(halves({ a: '2', b: '5' }), '');
+    assert.equal(halves({ a: '2' }, '5'), '');
+    assert.match(halves({ a: '2', b: '3' }), /^key b: an export lacks 4/);
+    assert.match(halves({ b: '4' }), /^key a: an export lacks 2/);
   });
 
   it('finds a later write without an earlier one', () => {

@@ -96,6 +96,24 @@ export function tearsIn(
   return wrong;
 }
 
+/**
+ * Checks that an export with one record of a transaction has all the others, or later versions.
+ *
+ * @param commit the version that the transaction has written, by key.
+ */
+export function halvesIn(exported: Export, commit: ReadonlyMap<string, string>): string[] {
+  const { records, purgedUpTo } = exported;
+  const [present] =
+    [...commit].find(([key, version]) => records.get(key)?.version === version) ?? [];
+  if (present === undefined) return [];
+  return [...commit]
+    .filter(([key, version]) => (records.get(key)?.version ?? purgedUpTo(key)) < version)
+    .map(
+      ([key, version]) =>
+        `key ${key}: an export lacks ${version}, but has the write of key ${present} in the same transaction`,
+    );
+}
+
 function periodOf(record: Versioned, from: number, operations: readonly Operation[]): Period {
   let first: Result | undefined;
   for (const { result } of operations) {

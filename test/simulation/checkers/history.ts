@@ -42,4 +42,12 @@ export interface Call {
   readonly replaced?: { readonly text: string | undefined };
   /** The version in a write's condition, also if the condition failed. */
   readonly expectedVersion?: string;
+  /**
+   * The steps of a transaction share this object. A step without a write is recorded as a get. If a
+   * condition fails, that step is a get, and all others have failed.
+   */
+  readonly transaction?: { readonly outcome: TransactionOutcome };
 }
+
+/** `unmet` means that a condition did not hold. */
+export type TransactionOutcome = 'applied' | 'unmet' | 'failed' | 'uncertain';

@@ -33,7 +33,8 @@ export function mismatchesIn(history: readonly Call[], records: Records): string
     // A replica may have crashed before it acknowledged the base.
     if (requestId === undefined || !bases.has(version)) continue;
     const writers = told.filter((call) => call.kind !== 'get' && recordVersionOf(call) === version);
-    const isWriter = (call: Call) => call.replaced !== undefined && call.text === content;
+    const isWriter = ({ kind, replaced, text, transaction }: Call) =>
+      kind !== 'get' && (replaced ?? transaction) !== undefined && text === content;
     if (writers.length === 0 ? uncertain.some(isWriter) : writers.every(isWriter)) continue;
     const [from, to] = [Number(bases.get(version) ?? 0), Number(content)];
     const sums = new Set(

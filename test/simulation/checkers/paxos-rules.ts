@@ -118,6 +118,13 @@ export class PaxosRules {
     return this.#tallies.has(formatVersion(slot));
   }
 
+  /** Whether a quorum has acknowledged any value for a slot. */
+  isDecided(slot?: Version): boolean {
+    return (this.#tallies.get(formatVersion(slot)) ?? []).some((tally) =>
+      tally.isQuorum((node) => tally.acknowledged.has(node)),
+    );
+  }
+
   /** Whether a value may take effect, according to rule 5. */
   isChosen(value: string, slot?: Version): boolean {
     return (this.#tallies.get(formatVersion(slot)) ?? []).some(

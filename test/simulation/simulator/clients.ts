@@ -5,11 +5,13 @@ import type { SeededRandom } from '../../support/simulated-time.ts';
 import { CallRecorder, type WantedCall } from '../../support/workloads/call-recorder.ts';
 import type { Call } from '../checkers/history.ts';
 import type { Profile } from './profile.ts';
+import { Transactors, transactionKeysOf } from './transactors.ts';
 
 /** Runs the client workload on a few keys and tracks calls that overrun their deadline. */
 export class Clients {
   readonly recorder: CallRecorder;
-  readonly late: string[] = [];
+  readonly transactors: Transactors;
+  readonly #late: string[] = [];
   readonly #cluster: SimulatedCluster;
   readonly #random: SeededRandom;
   readonly #profile: Profile;
@@ -21,6 +23,12 @@ export class Clients {
     this.#cluster = cluster;
     this.#random = random;
     this.#profile = profile;
+    const counters = counterKeys.slice(0, profile.counters).map((key) => encodeText(String(key)));
+    this.transactors = new Transactors(cluster, random, profile, this.recorder, counters);
+  }
+
+  get late(): readonly string[] {
+    return [...this.#late, ...this.transactors.late];
   }
 
   /** Settles when the workload's time is over and all clients have made their last call. */
@@ -29,7 +37,7 @@ export class Clients {
     const clients = Array.from({ length: this.#profile.clients }, (_, index) =>
       this.#client(`c${index}`, endMs),
     );
-    await Promise.all([...clients, this.#rest(this.#profile.durationMs)]);
+    await this.transactors.during(Promise.all([...clients, this.#rest(this.#profile.durationMs)]));
   }
 
   /** Reads every key through every node. At ALL, this converges replicas in any repair mode. */
@@ -201,7 +209,7 @@ export class Clients {
     }
     const wasHeldUp = host.isDead || host.pauses !== pauses || host.isPaused || isPaused;
     if (endMs !== undefined || wasHeldUp) return call;
-    this.late.push(`a ${kind} at ${level} through ${by} from ${startMs} on`);
+    this.#late.push(`a ${kind} at ${level} through ${by} from ${startMs} on`);
     return call;
   }
 
@@ -219,9 +227,9 @@ const counterKeys = [unitCounter, steppedCounter];
 const steps = [-1_000, -7, -1, 0, 1, 2, 30, 1_000];
 
 /** All keys that clients use. */
-export function keysOf({ keys, counters }: Profile): readonly Uint8Array[] {
-  const numbers = [...keys, ...counterKeys.slice(0, counters)];
-  return numbers.map((number) => encodeText(String(number)));
+export function keysOf(profile: Profile): readonly Uint8Array[] {
+  const numbers = [...profile.keys, ...counterKeys.slice(0, profile.counters)];
+  return [...numbers.map((number) => encodeText(String(number))), ...transactionKeysOf(profile)];
 }
 
 const linearizableLevels: readonly ConsistencyLevel[] = ['QUORUM', 'QUORUM', 'QUORUM', 'ALL'];

@@ -97,9 +97,10 @@ export class DenseClients {
   }
 
   /** Converges the replicas in any repair mode. */
-  async readAll(): Promise<void> {
+  async readAll(keys: readonly Uint8Array[]): Promise<void> {
+    const read = { client: 'last', kind: 'get', level: 'ALL', timeoutMs: 2_000 } as const;
     for (const by of this.#cluster.names)
-      await this.#call({ client: 'last', by, key, kind: 'get', level: 'ALL', timeoutMs: 2_000 });
+      for (const each of keys) await this.recorder.call({ ...read, by, key: each });
   }
 
   #plan(action: Action): Pick<WantedCall, 'kind' | 'condition'> {

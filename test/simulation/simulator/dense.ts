@@ -5,14 +5,16 @@
  *
  * A third of the seeds stall whole links and restart nodes (`triggered-faults.ts`). The others are **lossy**:
  * they fail and delay single messages (`message-faults.ts`), and may add TTLs, weak levels, lists, watches, locks,
- * GC rounds, ring changes and a rebuild.
+ * GC rounds, ring changes and a rebuild. Seeds of both kinds may add transactions on that key and a few others.
  */
+import { formatHex } from '../../../src/base/bytes.ts';
 import { requestLifeMsMax } from '../../../src/base/limits.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 import { SeededRandom } from '../../support/simulated-time.ts';
 import { problemsOf } from '../checkers/check-history.ts';
 import type { Call } from '../checkers/history.ts';
 import { mismatchesIn } from '../checkers/mixed-key.ts';
+import { cyclesIn } from '../checkers/serializability.ts';
 import { backwardsIn } from '../checkers/version-order.ts';
 import { callsPerSeed, DenseClients, key, mixOf } from './dense-clients.ts';
 import { denseProfileOf } from './dense-profile.ts';
@@ -32,6 +34,7 @@ import { QuietKeys } from './quiet-keys.ts';
 import { gcOptionsOf, quieten, type RunOptions, type RunOutcome } from './run-seed.ts';
 import { Scarcity } from './scarcity.ts';
 import { TraceHash } from './trace-hash.ts';
+import { Transactors, transactionKeysOf, withTransactions } from './transactors.ts';
 import { planTriggers, TriggeredFaults } from './triggered-faults.ts';
 import { Watchers } from './watchers.ts';
 
@@ -41,14 +44,15 @@ const successShareMin = 0.5;
 const lossyPhases = 6;
 const callsPerPhase = 60;
 const quietRestMs = 250;
+const transactionKeysMax = 4;
 
 export function runDenseSeed(options: RunOptions): Promise<RunOutcome> {
   return new DenseRun(options).run();
 }
 
-/** A phase with quiet keys makes more calls. */
-function phasesOf({ isLossy, quietKeys }: Profile): number {
-  if (!isLossy) return 1;
+/** A phase with quiet keys makes more calls, and one with transactions far more. */
+function phasesOf({ hasTransactions, isLossy, quietKeys }: Profile): number {
+  if (!isLossy || hasTransactions) return 1;
   return quietKeys === undefined ? lossyPhases : lossyPhases / 2;
 }
 
@@ -65,6 +69,8 @@ class DenseRun {
   readonly #phases: readonly (readonly MessageRule[])[];
   readonly #rules: readonly Fault[];
   readonly #clients: DenseClients;
+  readonly #transactors: Transactors;
+  readonly #keys: readonly Uint8Array[];
   readonly #quiet: QuietKeys;
   readonly #exporters: Exporters;
   readonly #trace = new TraceHash();
@@ -72,7 +78,7 @@ class DenseRun {
   constructor(options: RunOptions) {
     const { seed, keptFaults } = options;
     const choices = new SeededRandom(seed * 2 + 41);
-    const profile = denseProfileOf(options, choices);
+    const profile = withTransactions(options, denseProfileOf(options, choices), transactionKeysMax);
     const triggers = planTriggers(choices, profile, callsPerSeed);
     const random = new SeededRandom(choices.below(1e9));
     this.#scarcity = new Scarcity(options);
@@ -83,11 +89,14 @@ class DenseRun {
       mode: profile.mode,
       isDurable: true,
       isAudited: true,
+      hasTransactions: profile.enablesAfterMs === undefined,
       ...gcOptionsOf(profile),
       capacity: this.#scarcity.limits,
       flushMs: () => profile.flushMsMax * (0.3 + 0.7 * random.fraction()),
     });
     this.#clients = new DenseClients(cluster, random, profile, mixOf(choices, profile));
+    this.#transactors = new Transactors(cluster, random, profile, this.#clients.recorder);
+    this.#keys = [key, ...transactionKeysOf(profile)];
     this.#quiet = new QuietKeys(cluster, seed, profile);
     this.#exporters = new Exporters(cluster, options, { bulkKeys: 0 });
     const phases = Array.from({ length: phasesOf(profile) }, () =>
@@ -95,7 +104,7 @@ class DenseRun {
     );
     let index = triggers.length;
     this.#phases = phases.map((rules) => rules.filter(() => keptFaults?.includes(index++) ?? true));
-    this.#faults = new Faults(cluster, [key]);
+    this.#faults = new Faults(cluster, this.#keys);
     this.#triggered = new TriggeredFaults(cluster, this.#faults, triggers, keptFaults);
     this.#messages = new MessageFaults(cluster, this.#faults, random);
     if (profile.gcAgeMs !== undefined) this.#messages.doubtMs = choices.pick([0, 6_000]);
@@ -117,16 +126,22 @@ class DenseRun {
     await this.#loadDuringRebuild(watchers);
     const problems = await this.#recover();
     problems.push(...(await this.#exporters.problems()), ...(await lockers.problems()));
-    await time.settle(clients.readAll());
+    if (problems.length === 0)
+      problems.push(...(await time.settle(this.#transactors.probe(cluster.ring.nodes))));
+    await time.settle(clients.readAll(this.#keys));
     if (quiet.keys.length > 0) await time.settle(quiet.readAll(), 600_000);
     if (profile.watchers > 0) await time.advance(2_000);
-    problems.push(...listers.problems, ...(await watchers.problems([key, ...quiet.keys])));
+    problems.push(
+      ...listers.problems,
+      ...(await watchers.problems([...this.#keys, ...quiet.keys])),
+    );
     const { loss } = this.#faults;
     if (problems.length === 0)
       problems.push(...clients.recorder.losses(loss), ...quiet.recorder.losses(loss));
     problems.unshift(
       ...cluster.audit.problems(),
       ...this.#historyProblems(calls),
+      ...this.#transactors.late.map((call) => `no answer within 100 ms of its deadline: ${call}`),
       ...quiet.problems(loss),
     );
     for (const call of calls) this.#trace.add(`${call.endMs}${call.outcome}${call.version}`);
@@ -154,7 +169,9 @@ class DenseRun {
     };
     const { isLossy } = this.#profile;
     const load = () =>
-      this.#exporters.during(this.#clients.run(isLossy ? callsPerPhase : callsPerSeed, onCall));
+      this.#exporters.during(
+        this.#transactors.during(this.#clients.run(isLossy ? callsPerPhase : callsPerSeed, onCall)),
+      );
     for (const rules of phases) {
       this.#messages.apply(rules);
       await time.settle(
@@ -181,7 +198,8 @@ class DenseRun {
   async #recover(): Promise<string[]> {
     const cluster = this.#cluster;
     const probe = () => cluster.time.settle(this.#clients.probe());
-    const settle = () => quieten(cluster, this.#faults, [key, ...this.#quiet.keys], this.#profile);
+    const settle = () =>
+      quieten(cluster, this.#faults, [...this.#keys, ...this.#quiet.keys], this.#profile);
     // A node that is joining or rebuilding may refuse calls, so a lossy seed waits for it.
     if (this.#profile.isLossy) return [...(await settle()), ...(await probe())];
     this.#faults.end();
@@ -189,19 +207,27 @@ class DenseRun {
     return [...(await probe()), ...(await settle())];
   }
 
-  #historyProblems(calls: readonly Call[]): string[] {
+  #historyProblems(history: readonly Call[]): string[] {
+    const { loss } = this.#faults;
+    const name = formatHex(key);
+    const calls = history.filter((call) => call.key === name);
+    const others = history.filter((call) => call.key !== name);
     const { expiring, gcAgeMs, isLossy } = this.#profile;
     // The register checkers need values that identify their writes, which sums do not.
     const hasIncrements = calls.some(({ kind }) => kind === 'add');
     const problems = [
-      ...(hasIncrements ? backwardsIn(calls) : problemsOf(calls, this.#faults.loss)),
+      ...(hasIncrements
+        ? [...backwardsIn(calls), ...problemsOf(others, loss), ...cyclesIn(history)]
+        : problemsOf(history, loss)),
       ...(expiring > 0 || gcAgeMs !== undefined
         ? []
         : mismatchesIn(calls, this.#cluster.audit.stored.of(key))),
     ];
-    const succeeded = calls.filter(({ outcome }) => outcome === 'ok').length;
+    // A transaction may time out while other writes keep replacing the key.
+    const single = calls.filter(({ transaction }) => transaction === undefined);
+    const succeeded = single.filter(({ outcome }) => outcome === 'ok').length;
     const mayFail = isLossy || this.#scarcity.isEnabled;
-    if (mayFail || succeeded >= successShareMin * calls.length) return problems;
-    return [...problems, `only ${succeeded} of ${calls.length} calls succeeded`];
+    if (mayFail || succeeded >= successShareMin * single.length) return problems;
+    return [...problems, `only ${succeeded} of ${single.length} calls succeeded`];
   }
 }

@@ -1,6 +1,9 @@
 /** After the faults and the load, a node must not count work that has ended. Such a leak shows only much later. */
+import { formatHex } from '../../../src/base/bytes.ts';
 import type { CapacityLimits } from '../../../src/base/capacity-limits.ts';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
+import { reservedKeys } from '../../../src/model/decision-key.ts';
+import { isTombstone } from '../../../src/model/record-layout.ts';
 import { recordBytes } from '../../../src/model/versioned-value.ts';
 import type { SimulatedCluster } from '../../support/simulated-cluster.ts';
 
@@ -25,6 +28,20 @@ export async function idleProblems(
     if (problem !== undefined) problems.push(`long after the faults, ${node} ${problem}`);
   }
   return problems;
+}
+
+/** Describes an intent or a commit that a running node still stores, if there is any. */
+export function transactionRemainsOn(cluster: SimulatedCluster, node: string): string | undefined {
+  if (!cluster.isUp(node)) return undefined;
+  const { storage } = cluster.engine(node).parts;
+  const [intent] = storage.intents.all();
+  if (intent !== undefined) return `${node} has an intent for key ${formatHex(intent.key)}`;
+  let remains: string | undefined;
+  storage.skim(reservedKeys, (decisionKey, record) => {
+    if (!isTombstone(record)) remains = `${node} has the commit ${formatHex(decisionKey)}`;
+    return remains === undefined;
+  });
+  return remains;
 }
 
 /** A node does not report its reserved bytes, but they fill a limit that leaves no room for them. */

@@ -1,5 +1,6 @@
 import { compareBytes, encodeText, formatHex } from '../../../src/base/bytes.ts';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
+import { isReservedKey } from '../../../src/model/decision-key.ts';
 import {
   everything,
   isWithin,
@@ -100,11 +101,11 @@ export class Listers {
     return host.isDead ? new Promise(() => undefined) : page;
   }
 
-  /** Checks that keys are unique, ordered and within the range. */
+  /** Checks that keys are unique, ordered, within the range and not reserved. */
   #judge(client: string, page: readonly PackedRecord[], range: KeyRange, isReverse: boolean): void {
     let rest = range;
     for (const { key } of page) {
-      if (!isWithin(key, rest)) {
+      if (!isWithin(key, rest) || isReservedKey(key)) {
         this.problems.push(`${client}: a list has ${formatHex(key)} in the wrong place`);
       }
       rest = rangeBehind(rest, key, isReverse);

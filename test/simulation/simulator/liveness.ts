@@ -44,6 +44,7 @@ import { Scarcity } from './scarcity.ts';
 import { probeSlowDisks } from './slow-disks.ts';
 import { statusProblems } from './status-checks.ts';
 import { TraceHash } from './trace-hash.ts';
+import { withTransactions } from './transactors.ts';
 
 /** With default settings, a GC round is due this long after a key expires. */
 const gcDueMs = 11 * 60_000;
@@ -94,7 +95,9 @@ class LivenessRun {
 
   constructor(options: LivenessOptions) {
     this.#options = options;
-    this.#profile = livenessProfileOf(options.seed, options.profile);
+    const profile = livenessProfileOf(options.seed, options.profile);
+    // Enabling transactions needs every node.
+    this.#profile = { ...withTransactions(options, profile, 3), enablesAfterMs: undefined };
     this.#random = new SeededRandom(options.seed);
     this.#scarcity = scarcityOf(options);
     const { limits } = this.#scarcity;
@@ -278,6 +281,7 @@ class LivenessRun {
     const client = await connectClient(cluster, { coordinator, timeoutMs });
     await this.#prober.probeAll(`steady state via ${coordinator}`, client, ['old', 'new']);
     await this.#prober.expect(`export via ${coordinator}`, () => exportAll(cluster, coordinator));
+    this.#prober.problems.push(...(await this.#clients.transactors.probe([coordinator])));
     if (this.#profile.hasFinishedJobs) {
       await this.#prober.expect('finished jobs', async () => {
         assert.deepEqual(await firstKeys(client, 'finished/'), [undefined, undefined]);

@@ -30,6 +30,7 @@ const ringSteps: readonly Operation[] = [
   'read-bootstrapped',
 ];
 const gcSteps: readonly Operation[] = ['gc-open', 'gc-settle', 'gc-prepare', 'gc-commit'];
+const intentSteps: readonly Operation[] = ['intend', 'withdraw', 'list-intents'];
 /** The dense mode has no imports or traffic samples. */
 const allOperations = (Object.keys(peerOperations) as readonly Operation[]).filter(
   (operation) => !/-batch$|-sample$/.test(operation),
@@ -61,16 +62,20 @@ interface NodeFault {
 
 /** Draws the rules of one phase. Their faults of nodes are of the profile's kinds. */
 export function planRules(random: SeededRandom, profile: Profile): MessageRule[] {
-  const { faultKinds, gcAgeMs } = profile;
-  const sent = allOperations.filter((each) => gcAgeMs !== undefined || !each.startsWith('gc-'));
-  // Messages other than writes and reads are rare, so each phase draws rules for only 30% of their kinds.
+  const { faultKinds, gcAgeMs, transactors } = profile;
+  const sent = allOperations
+    .filter((each) => gcAgeMs !== undefined || !each.startsWith('gc-'))
+    .filter((each) => transactors !== undefined || !intentSteps.includes(each));
+  // Messages other than writes, reads and intents are rare, so each phase draws rules for only 30% of their kinds.
   const operations = sent.filter(
-    (each) => writes.includes(each) || reads.includes(each) || random.fraction() < 0.3,
+    (each) => [...writes, ...reads, 'intend'].includes(each) || random.fraction() < 0.3,
   );
+  // A transaction needs several times as many messages to succeed as a single call.
+  const chances = profile.hasTransactions ? [0.03, 0.1, 0.3] : [0.1, 0.3, 0.6];
   const drawSingle = (links: MessageRule['links'], share: number) =>
     operations.flatMap((operation) =>
       mishaps.flatMap((effect): MessageRule[] => {
-        const chance = random.pick([0.1, 0.3, 0.6]);
+        const chance = random.pick(chances);
         return random.fraction() < share
           ? [{ operations: [operation], links, chance, effect }]
           : [];

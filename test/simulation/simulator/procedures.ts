@@ -36,6 +36,7 @@ import {
 import { salvageProblems } from './salvages.ts';
 import { Scarcity } from './scarcity.ts';
 import { TraceHash } from './trace-hash.ts';
+import { withTransactions } from './transactors.ts';
 
 const superviseEveryMs = 8_000;
 const exportAgeMs = 8 * 60 * 60 * 1_000;
@@ -133,7 +134,9 @@ class ProceduresRun {
   constructor(options: ProceduresOptions) {
     this.#options = options;
     this.#scarcity = new Scarcity(options);
-    this.#profile = proceduresProfileOf(options.seed, options.profile);
+    const profile = proceduresProfileOf(options.seed, options.profile);
+    // The founder of a cluster enables transactions.
+    this.#profile = { ...withTransactions(options, profile, 8), enablesAfterMs: undefined };
     this.#choices = new SeededRandom(options.seed * 2 + 22);
     this.#moves = new SeededRandom(options.seed * 2 + 91);
     this.#random = new SeededRandom(this.#choices.below(1e9));
@@ -237,6 +240,8 @@ class ProceduresRun {
       ...(await exporters.problems()),
       ...(await lockers.problems()),
     );
+    if (this.problems.length === 0)
+      this.problems.push(...(await time.settle(clients.transactors.probe(cluster.ring.nodes))));
     this.#exports.started += exporters.counts.started;
     this.#exports.completed += exporters.counts.completed;
     await time.settle(Promise.all([clients.readAll('QUORUM'), coldKeys.readAll()]), lifeMsMax);

@@ -89,13 +89,22 @@ export interface Profile {
   readonly missedWrites?: number;
   /** Whether all clocks step while locks are held, after the cluster has recovered. */
   readonly endsWithClockSteps?: boolean;
+  /** Whether clients run transactions; see `transactors.ts`. This and the next four are drawn by default. */
+  readonly hasTransactions?: boolean;
+  readonly transactors?: number;
+  /** How many keys only those clients write. */
+  readonly transactionKeys?: number;
+  /** The fraction of their steps that use the keys of the other clients. */
+  readonly sharedSteps?: number;
+  /** If set, the cluster starts as an upgraded one, and enables transactions this long into the workload. */
+  readonly enablesAfterMs?: number | undefined;
 }
 
 const allKeys = [7, 8, 70, 130, 200, 255, 0];
 
 /** Whether the seed alone decides the run, as in a sweep. */
 export function isUnsteered(wanted: Partial<Profile> = {}): boolean {
-  return Object.keys(wanted).every((name) => name === 'hasZones');
+  return Object.keys(wanted).every((name) => name === 'hasZones' || name === 'hasTransactions');
 }
 
 /** Derives a profile from a seed, with `wanted` as overrides. */

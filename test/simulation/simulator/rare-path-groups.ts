@@ -3,6 +3,7 @@
  * also draw, and remove unrelated load. The seed still decides all other settings and the schedule.
  */
 import type { RarePath } from '../../../src/base/rare-paths.ts';
+import { runDenseSeed } from './dense.ts';
 import { runIncidentSeed } from './incidents.ts';
 import { type LivenessOptions, runLivenessSeed } from './liveness.ts';
 import { type ProceduresOptions, runProceduresSeed } from './procedures.ts';
@@ -54,9 +55,29 @@ const gcRounds: Partial<Profile> = {
   restMsMax: 900,
   deletes: 0.5,
 };
+const transactions: Partial<Profile> = {
+  hasTransactions: true,
+  transactors: 4,
+  transactionKeys: 6,
+  sharedSteps: 0.2,
+  enablesAfterMs: undefined,
+  keys: [7, 70],
+  counters: 0,
+  isMixed: false,
+  clients: 2,
+  restMsMax: 150,
+  conditional: 0.6,
+  timeoutsMs: [2_000],
+  delayMsMax: 8,
+  flushMsMax: 5,
+};
 
 function safety(profile: Partial<Profile>): Run {
   return (seed) => runSeed({ seed, profile: { ...light, ...profile } });
+}
+
+function lossy(profile: Partial<Profile>): Run {
+  return (seed) => runDenseSeed({ seed, profile: { isLossy: true, ...profile } });
 }
 
 function liveness(options: Omit<LivenessOptions, 'seed'>): Run {
@@ -390,5 +411,48 @@ export const rarePathGroups: readonly Group[] = [
     isInCi: true,
     run: procedures({ nodes: 1 }, { sizes: [1], restore: 'export' }),
     paths: ['import: batch is stored', 'import: version is raised to the GC threshold'],
+  },
+  {
+    name: 'transactions whose messages fail, beside exports',
+    isInCi: true,
+    run: lossy({
+      ...transactions,
+      nodes: 3,
+      replicationFactor: 3,
+      keys: [7],
+      clients: 3,
+      restMsMax: 60,
+      lockers: 0,
+      listers: 0,
+      watchers: 0,
+      exporters: 3,
+      faultKinds: ['kill', 'pause'],
+    }),
+    paths: [
+      'transaction: export completes a commit',
+      'transaction: meets a proposal',
+      'transaction: meets another intent',
+      'transaction: read confirms a failed store',
+      'transaction: recovery completes a commit',
+      'transaction: recovery finds an abort',
+      'transaction: replica catches up before it removes an intent',
+      'transaction: request waits for an intent',
+    ],
+  },
+  {
+    name: 'transactions on expiring keys, during GC rounds',
+    isInCi: true,
+    run: safety({ ...transactions, faults: 0, gcAgeMs: 700, expiring: 0.7, ttlMsMax: 300 }),
+    paths: [
+      'transaction: GC refuses an intent',
+      'transaction: recovery aborts a running attempt',
+      'transaction: value expires before validation',
+    ],
+  },
+  {
+    name: 'transactions during ring changes',
+    isInCi: true,
+    run: safety({ ...transactions, nodes: 4, faultKinds: ['ring'] }),
+    paths: ['transaction: intent is copied'],
   },
 ];

@@ -15,6 +15,7 @@ import { OperatedCluster } from './operated-cluster.ts';
 import { type Profile, profileOf } from './profile.ts';
 import { clusterOptionsOf, latencyMs, type RunOptions, type RunOutcome } from './run-seed.ts';
 import { TraceHash } from './trace-hash.ts';
+import { withTransactions } from './transactors.ts';
 
 const steps = ['crash', 'tear', 'fill', 'compact', 'rebuild', 'restore'] as const;
 const recoveryMsMax = 120_000;
@@ -65,7 +66,9 @@ class RestartsRun {
     this.#options = options;
     this.#random = random;
     this.#choices = new SeededRandom(seed * 2 + 61_001);
-    const profile = { ...restartsProfileOf(seed, this.#choices), ...options.profile };
+    const drawn = { ...restartsProfileOf(seed, this.#choices), ...options.profile };
+    // The founder of a cluster enables transactions.
+    const profile = { ...withTransactions(options, drawn, 8), enablesAfterMs: undefined };
     this.#profile = profile;
     this.#cluster = new OperatedCluster(clusterOptionsOf(seed, profile, random));
     this.#faults = new Faults(this.#cluster, []);

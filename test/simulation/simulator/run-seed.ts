@@ -14,7 +14,7 @@ import { differences, endsWithOrphan } from './differences.ts';
 import { Expirers } from './expirers.ts';
 import { type ExportCounts, Exporters } from './exporters.ts';
 import { type Fault, Faults, planFaults } from './faults.ts';
-import { idleProblems } from './idle-nodes.ts';
+import { idleProblems, transactionRemainsOn } from './idle-nodes.ts';
 import { Listers } from './listers.ts';
 import { Lockers } from './lockers.ts';
 import { probeMissedWrites } from './missed-writes.ts';
@@ -34,6 +34,7 @@ import { QuietKeys } from './quiet-keys.ts';
 import { ScaledCapacity } from './scaled-capacity.ts';
 import { Scarcity } from './scarcity.ts';
 import { TraceHash } from './trace-hash.ts';
+import { withTransactions } from './transactors.ts';
 import { TypedClients } from './typed-clients.ts';
 import type { TypedCall } from './typed-operation.ts';
 import { probeWatchedExpiries } from './watched-expiries.ts';
@@ -79,9 +80,10 @@ function extendedProfileOf({ seed, profile }: RunOptions): Profile {
     withClockSteps,
     withQuietKeys,
   ];
-  return isUnsteered(profile)
+  const extended = isUnsteered(profile)
     ? extensions.reduce((earlier, extend) => extend(seed, earlier), drawn)
     : drawn;
+  return withTransactions({ seed, ...(profile && { profile }) }, extended);
 }
 
 export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutcome> {
@@ -132,6 +134,8 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
   if (problems.length === 0) await watchers.catchUp();
   problems.push(...(await exporters.problems()), ...(await lockers.problems()));
   await typed?.finish();
+  if (problems.length === 0)
+    problems.push(...(await cluster.time.settle(clients.transactors.probe(cluster.ring.nodes))));
   for (const level of ['QUORUM', 'ALL'] as const) {
     await cluster.time.settle(clients.readAll(level), 600_000);
   }
@@ -219,6 +223,7 @@ export function clusterOptionsOf(
     ...gcOptionsOf(profile),
     flushMs: () => 1 + latencyMs(random, profile.flushMsMax - 1, profile.slowFlushes, 300),
     hasZookeeper: profile.hasZookeeper,
+    hasTransactions: profile.enablesAfterMs === undefined,
   };
 }
 
@@ -257,6 +262,7 @@ export async function quieten(
     isRunning() &&
     cluster.isRingSettled() &&
     cluster.ring.nodes.every((node) => isBootstrapped(cluster, node)) &&
+    cluster.ring.nodes.every((node) => transactionRemainsOn(cluster, node) === undefined) &&
     cluster.owesNothing();
   try {
     await cluster.time.until(isRunning, 30_000, 200);
@@ -267,7 +273,10 @@ export async function quieten(
     await cluster.time.until(isQuiet, quietMsMax, 200);
   } catch {
     const waits = cluster.names.filter((node) => !isBootstrapped(cluster, node));
-    return [`not quiet ${quietMsMax / 1_000} s after the last fault: ${waits.join(', ')}`];
+    const remains = cluster.names.flatMap((node) => transactionRemainsOn(cluster, node) ?? []);
+    return [
+      `not quiet ${quietMsMax / 1_000} s after the last fault: ${[...waits, ...remains].join(', ')}`,
+    ];
   }
   const problems = [...(await membershipProblems(cluster)), ...(await idleProblems(cluster))];
   // Let stale clock skew samples age out.

@@ -6,6 +6,7 @@ import { describeFault } from './faults.ts';
 import { type Mode, modes } from './modes.ts';
 import type { Profile } from './profile.ts';
 import { shrinkFaults } from './shrink.ts';
+import { countTransactions, type TransactionCounts } from './transactors.ts';
 
 /** A task for the worker thread, which runs the seed and replies with a {@link SeedReport}. */
 export interface SeedTask {
@@ -29,6 +30,7 @@ export interface SeedReport {
   readonly tookMs: number;
   readonly problems: readonly string[];
   readonly exports?: ExportCounts | undefined;
+  readonly transactions?: TransactionCounts;
   /** How often the first run took each rare path. */
   readonly paths: Readonly<Record<string, number>>;
   /** The faults needed to reproduce the failure; empty if the run passed or was not shrunk. */
@@ -62,7 +64,8 @@ async function report({
   const faults = needed.map(describeFault);
   // An unhandled rejection must surface before the report, or the next seed would be blamed.
   await settlePromises();
-  return { seed, operations, exports, tookMs, problems, paths, faults, keptFaults: kept };
+  const counts = { operations, exports, transactions: countTransactions(first.calls) };
+  return { seed, ...counts, tookMs, problems, paths, faults, keptFaults: kept };
 }
 
 parentPort?.on('message', (task: SeedTask) => {

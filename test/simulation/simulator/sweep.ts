@@ -6,6 +6,8 @@ import type { SeedTask } from './seed-worker.ts';
 export interface SweepPart {
   readonly mode: Mode;
   readonly hasZones?: boolean;
+  /** Whether every seed has transactions, instead of a third. */
+  readonly hasTransactions?: boolean;
   readonly seedsMin: number;
 }
 
@@ -22,6 +24,15 @@ export const allModes: readonly SweepPart[] = [
   { mode: 'safety', hasZones: true, seedsMin: 5 },
   { mode: 'liveness', hasZones: true, seedsMin: 5 },
   { mode: 'aged', seedsMin: 1 },
+];
+
+/** The sweep of `--mode all --transactions`. */
+export const transactionModes: readonly SweepPart[] = [
+  { mode: 'safety', hasTransactions: true, seedsMin: 1_400 },
+  { mode: 'dense', hasTransactions: true, seedsMin: 1_400 },
+  { mode: 'liveness', hasTransactions: true, seedsMin: 80 },
+  { mode: 'procedures', hasTransactions: true, seedsMin: 80 },
+  { mode: 'restarts', hasTransactions: true, seedsMin: 40 },
 ];
 
 /** A seed, with the mode and the profile overrides to run it with. */
@@ -43,7 +54,12 @@ export function* sweep(
   for (;;) {
     const [next] = counts.toSorted((left, right) => progressOf(left) - progressOf(right));
     if (next === undefined || (next.seeds >= next.seedsMin && !hasTime())) return;
-    const { mode, hasZones } = next;
-    yield { mode, seed: firstSeed + next.seeds++, ...(hasZones && { profile: { hasZones } }) };
+    const { mode, hasZones, hasTransactions } = next;
+    const profile = { ...(hasZones && { hasZones }), ...(hasTransactions && { hasTransactions }) };
+    yield {
+      mode,
+      seed: firstSeed + next.seeds++,
+      ...((hasZones || hasTransactions) && { profile }),
+    };
   }
 }

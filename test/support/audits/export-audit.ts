@@ -1,17 +1,22 @@
 /**
  * Records every call that a client or a lock makes on a coordinator, and checks each completed export of one
- * instant against that history; see {@link tearsIn}.
+ * instant against that history; see {@link tearsIn}. An export must also have all of a transaction or none of
+ * it, and no reserved key.
  */
 import { compareBytes, formatHex } from '../../../src/base/bytes.ts';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { isLinearizable } from '../../../src/model/consistency-level.ts';
+import { isReservedKey } from '../../../src/model/decision-key.ts';
 import type { PackedRecord } from '../../../src/model/packed-records.ts';
 import type { ConditionalResult, ReadRequest } from '../../../src/model/request.ts';
+import type { TransactionResult, TransactionStep } from '../../../src/model/transaction.ts';
 import { formatVersion, isThresholdVersion, laterClock } from '../../../src/model/version.ts';
 import type { Value, VersionedValue } from '../../../src/model/versioned-value.ts';
 import type { GcThresholds } from '../../../src/server/protocol/gc-thresholds.ts';
 import {
   anyContent,
+  type Export,
+  halvesIn,
   type Operation,
   tearsIn,
   type Versioned,
@@ -20,6 +25,7 @@ import {
 import { contentOf } from '../../simulation/checkers/stored-records.ts';
 import { type AuditedCluster, entryOf } from './audited-cluster.ts';
 import type { AuditedNode } from './audited-node.ts';
+import type { TransactionAudit } from './transaction-audit.ts';
 
 type Request = Pick<ReadRequest, 'key' | 'level'>;
 /** The record that a call reports, and whether the call wrote it. */
@@ -29,12 +35,14 @@ const anyWrite: Write = { content: anyContent, isPurgeable: true };
 
 export class ExportAudit {
   readonly #cluster: AuditedCluster;
+  readonly #transactions: TransactionAudit;
   /** By key in hex. */
   readonly #history = new Map<string, Operation[]>();
   /** The GC thresholds of each replica that was asked to open a view, in order. */
   readonly #thresholds: GcThresholds[] = [];
 
-  constructor(cluster: AuditedCluster) {
+  constructor(cluster: AuditedCluster, transactions: TransactionAudit) {
+    this.#transactions = transactions;
     this.#cluster = cluster;
   }
 
@@ -64,9 +72,26 @@ export class ExportAudit {
     node.before(coordinator, 'expire', (request) =>
       this.#record(node, request, anyWrite, reportOf),
     );
+    node.before(coordinator, 'transact', (steps) => {
+      const listeners = steps.map((step, index) => this.#recordWrite(node, step, index));
+      return (call: Promise<TransactionResult>) => {
+        for (const listener of listeners) listener?.(call);
+      };
+    });
     node.onRequest(['open-view'], () => () => this.#thresholds.push(gcThresholds.durable));
     const instant = coordinator.instant.bind(coordinator);
     coordinator.instant = () => this.#check(node, instant());
+  }
+
+  /** The reads of a transaction are recorded as the gets that it makes. */
+  #recordWrite(node: AuditedNode, { key, write }: TransactionStep, index: number) {
+    if (write === undefined) return undefined;
+    const { value, ttlMs } = write;
+    const report = (result: TransactionResult): Report => {
+      const version = result.isApplied ? result.versions[index] : undefined;
+      return [version && { version, value }, result.isApplied];
+    };
+    return this.#record(node, { key, level: 'QUORUM' }, writeOf(value, ttlMs), report);
   }
 
   #record<Outcome>(
@@ -74,7 +99,8 @@ export class ExportAudit {
     { key, level }: Request,
     write: Write | undefined,
     report: (outcome: Outcome) => Report,
-  ): (call: Promise<Outcome>) => void {
+  ): ((call: Promise<Outcome>) => void) | undefined {
+    if (isReservedKey(key)) return undefined;
     const operations = entryOf(this.#history, formatHex(key), () => []);
     const startAt = this.#cluster.nextSequence();
     const index = operations.push({ startAt, write }) - 1;
@@ -109,6 +135,7 @@ export class ExportAudit {
       for (const { key, record } of page) {
         if (last && compareBytes(last, key) >= 0)
           node.report(`exports key ${formatHex(key)} out of order`);
+        if (isReservedKey(key)) node.report(`exports the reserved key ${formatHex(key)}`);
         last = key;
         records.set(formatHex(key), versionedOf(record));
       }
@@ -122,7 +149,15 @@ export class ExportAudit {
     };
     if (node.host.isDead) return;
     const exported = { startAt, endAt: this.#cluster.nextSequence(), records, purgedUpTo };
-    for (const problem of tearsIn(exported, this.#history)) this.#cluster.problems.add(problem);
+    for (const problem of [...tearsIn(exported, this.#history), ...this.#halvesIn(exported)])
+      this.#cluster.problems.add(problem);
+  }
+
+  #halvesIn(exported: Export): string[] {
+    const commits = this.#transactions.commits.map((writes) =>
+      writes.map(({ key, record }) => [formatHex(key.key), formatVersion(record.version)] as const),
+    );
+    return commits.flatMap((commit) => halvesIn(exported, new Map(commit)));
   }
 }
 

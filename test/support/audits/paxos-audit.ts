@@ -5,6 +5,7 @@ import { visibleVersion } from '../../../src/server/storage/records/visible-vers
 import { covers, PaxosRules, type Vote } from '../../simulation/checkers/paxos-rules.ts';
 import { type AuditedCluster, type AuditedKey, entryOf, isQuorum } from './audited-cluster.ts';
 import type { AuditedNode, OnReply, RequestOf } from './audited-node.ts';
+import type { TransactionAudit } from './transaction-audit.ts';
 
 /**
  * Applies {@link PaxosRules} to conditional writes, and checks that their promises and votes survive a
@@ -12,11 +13,13 @@ import type { AuditedNode, OnReply, RequestOf } from './audited-node.ts';
  */
 export class PaxosAudit {
   readonly #cluster: AuditedCluster;
+  readonly #transactions: TransactionAudit;
   readonly #rules = new Map<AuditedKey, PaxosRules>();
   /** The ring epoch of each acknowledged vote. */
   readonly #epochs = new WeakMap<Vote, number>();
 
-  constructor(cluster: AuditedCluster) {
+  constructor(cluster: AuditedCluster, transactions: TransactionAudit) {
+    this.#transactions = transactions;
     this.#cluster = cluster;
   }
 
@@ -40,11 +43,15 @@ export class PaxosAudit {
       const flushed = first && storage.accepting(first.key, first.record.version);
       node.onFulfilled(() => addDurable(proposals))(flushed ?? proposed);
     });
-    node.onStore((key, { version, origin }) => {
+    node.onStore((key, record) => {
+      const { version, origin } = record;
       const rules = this.#rules.get(key);
       // An import stores records that another cluster has chosen.
       if (!origin || key.records.has(formatVersion(version)) || !rules?.isProposed(version)) return;
-      if (!rules.isChosen(origin.requestId, version))
+      if (this.#transactions.hasMade(record)) {
+        if (rules.isDecided(version))
+          node.report(`stores a transaction's ${formatVersion(version)} over a chosen value`, key);
+      } else if (!rules.isChosen(origin.requestId, version))
         node.report(`stores ${formatVersion(version)}, which no quorum has accepted`, key);
     });
     storage.corrupt.onFound((bytes) => {

@@ -8,6 +8,7 @@ import { GcAudit } from './gc-audit.ts';
 import { HintAudit } from './hint-audit.ts';
 import { PaxosAudit } from './paxos-audit.ts';
 import { RingAudit } from './ring-audit.ts';
+import { TransactionAudit } from './transaction-audit.ts';
 import { TtlAudit } from './ttl-audit.ts';
 import { ViewAudit } from './view-audit.ts';
 import { WatchAudit } from './watch-audit.ts';
@@ -23,9 +24,11 @@ export class ProtocolAudit {
 
   constructor() {
     const { cluster } = this;
-    const paxos = new PaxosAudit(cluster);
+    const transactions = new TransactionAudit(cluster);
+    const paxos = new PaxosAudit(cluster, transactions);
     const ring = new RingAudit(cluster, paxos);
     this.#audits = [
+      transactions,
       paxos,
       ring,
       new GcAudit(cluster, ring),
@@ -33,7 +36,7 @@ export class ProtocolAudit {
       new TtlAudit(),
       this.watches,
       new ViewAudit(),
-      new ExportAudit(cluster),
+      new ExportAudit(cluster, transactions),
     ];
   }
 

@@ -12,6 +12,7 @@ import type {
   ConditionalResult,
   ReadResult,
 } from '../../../src/model/request.ts';
+import type { TransactionResult, TransactionStep } from '../../../src/model/transaction.ts';
 import { formatVersion, type Version, versionWith } from '../../../src/model/version.ts';
 import type { VersionedValue } from '../../../src/model/versioned-value.ts';
 import type { AuditedKey } from './audited-cluster.ts';
@@ -66,6 +67,17 @@ export class TtlAudit {
         const isRetry = attempt !== undefined || (this.#tries.get(requestId) ?? 0) > 1;
         return isRetry ? undefined : problemOfChange(call, change, result.record.version);
       });
+    });
+    node.before(coordinator, 'transact', (steps) => {
+      const checks = steps.map((step, index) =>
+        check(node, step.key, (call, result: TransactionResult) => {
+          if (result.isApplied) return problemOfStep(call, step, result.versions[index]);
+          return result.unmetStep === index ? problemOfRead(call, result.current) : undefined;
+        }),
+      );
+      return (result: Promise<TransactionResult>) => {
+        for (const onResult of checks) onResult(result);
+      };
     });
     node.before(coordinator, 'expire', ({ key, ttlMs }) =>
       check(node, key, (call, result: ConditionalResult) => {
@@ -135,6 +147,22 @@ function problemOfTtl(call: Call, version: Version, ttlMs = Infinity): string | 
     expireTimeMs <= call.endMs + ttlMs + toleranceMs;
   if (isRight) return undefined;
   return `gives ${formatVersion(version)} a TTL of ${expireTimeMs - call.endMs} instead of ${ttlMs} ms`;
+}
+
+/** @param version the version that an applied transaction reports for the step. */
+function problemOfStep(
+  call: Call,
+  { condition, write }: TransactionStep,
+  version: Version | undefined,
+): string | undefined {
+  if (version === undefined) return undefined;
+  const hasOwnExpiry = write === undefined || write.value?.expireTimeMs !== undefined;
+  const ofTtl = hasOwnExpiry ? undefined : problemOfTtl(call, version, write.ttlMs);
+  if (condition === undefined) return ofTtl;
+  const base = write === undefined ? recordOf(call.key, version) : baseOf(call, version);
+  if (condition.kind === 'present' && base !== undefined && base.value === undefined)
+    return `finds the tombstone ${formatVersion(base.version)} present`;
+  return ofTtl ?? problemOfVerdict(call, base, condition.kind !== 'absent');
 }
 
 function problemOfChange(

@@ -2,9 +2,11 @@
  * Checks the premises of watches:
  *
  * - A watch delivers only a version that a majority holds, so that no later read can miss it.
+ * - A watch delivers no reserved key.
  * - A position passes a change in a replica's log, or an expiry, only after the watcher has received it.
  */
 import { formatHex } from '../../../src/base/bytes.ts';
+import { isReservedKey } from '../../../src/model/decision-key.ts';
 import { isWithin, type KeyRange } from '../../../src/model/key-range.ts';
 import type { KeyedResult, WatchEvents } from '../../../src/model/range-request.ts';
 import { compareVersions, formatVersion, type Version } from '../../../src/model/version.ts';
@@ -35,7 +37,7 @@ export class WatchAudit {
     this.#logs.set(node, log);
     node.before(changes, 'note', (key, version) => {
       const position = changes.save().runs.at(-1);
-      if (position) log.set(node.keyOf(key), { ...position, version });
+      if (position && !isReservedKey(key)) log.set(node.keyOf(key), { ...position, version });
     });
   }
 
@@ -51,6 +53,7 @@ export class WatchAudit {
       if (events === undefined) return;
       for (const change of events.changes) {
         received.set(formatHex(change.key), change);
+        if (isReservedKey(change.key)) this.#report(change.key, 'a watch delivers a reserved key');
         if (change.record?.value) this.#checkHeld(change.key, change.record.version);
       }
       if (events.position.length > 0) this.#checkPosition(range, events.position, received);

@@ -1,0 +1,194 @@
+/**
+ * Checks the premises of transactions:
+ *
+ * - A coordinator commits only after a quorum of each written key has acknowledged its intent.
+ * - A decision has one outcome, and no replica stores a transaction's record without a commit.
+ * - A replica keeps an intent that it has acknowledged until the attempt has failed, or until it holds that
+ *   version or a newer one. The exception is a recovery that cannot catch up for longer than any request lives.
+ * - A commit is deleted only after a quorum has stored each of its records, or a newer one.
+ * - No GC threshold passes a committed record that has not been stored.
+ */
+import { bytesToMapKey } from '../../../src/base/bytes.ts';
+import { requestLifeMsMax } from '../../../src/base/limits.ts';
+import { isDecisionKey } from '../../../src/model/decision-key.ts';
+import { compareVersions, formatVersion, isThresholdVersion } from '../../../src/model/version.ts';
+import { madeAt, type Value, type VersionedValue } from '../../../src/model/versioned-value.ts';
+import type { HeldIntent } from '../../../src/server/storage/records/intents.ts';
+import { decodeCommit } from '../../../src/server/transactions/decision.ts';
+import { type AuditedCluster, type AuditedKey, entryOf, isQuorum } from './audited-cluster.ts';
+import type { AuditedNode } from './audited-node.ts';
+
+/** A record in a commit. */
+export interface CommittedWrite {
+  readonly key: AuditedKey;
+  readonly record: VersionedValue;
+}
+
+/** One attempt of a transaction, which has its own decision key. */
+interface Attempt {
+  /** The nodes that have acknowledged each intent. */
+  readonly holders: Map<AuditedKey, Set<string>>;
+  /** The first decision that a replica has begun to store. */
+  outcome?: string;
+  /** Set once that is a commit. */
+  writes?: readonly CommittedWrite[];
+  /** Removals of intents that are violations if the attempt commits. */
+  readonly earlyRemovals: string[];
+}
+
+const idHexLength = 32;
+
+export class TransactionAudit {
+  /** The records of every committed transaction. */
+  readonly commits: (readonly CommittedWrite[])[] = [];
+  readonly #cluster: AuditedCluster;
+  /** By the request ID of its records, which is the end of its decision key. */
+  readonly #attempts = new Map<string, Attempt>();
+  readonly #unstored = new Set<CommittedWrite>();
+
+  constructor(cluster: AuditedCluster) {
+    this.#cluster = cluster;
+  }
+
+  /** Whether a transaction has made a record, which therefore needs no Paxos round on its own key. */
+  hasMade({ origin }: VersionedValue): boolean {
+    return origin !== undefined && this.#attempts.has(origin.requestId);
+  }
+
+  observe(node: AuditedNode): void {
+    const { coordinator, gcThresholds, storage } = node.parts;
+    this.#observeIntents(node);
+    node.before(coordinator, 'writeIf', ({ key, change }) => {
+      if (!isDecisionKey(key) || change.kind !== 'write') return;
+      const { condition, value } = change;
+      const attempt = this.#attemptOf(key);
+      if (value !== undefined) this.#checkIntended(node, attempt, writesIn(node, value));
+      else if (condition.kind === 'version' && condition.version.number === 1)
+        this.#checkStored(node, attempt.writes ?? []);
+    });
+    node.before(storage, 'applyBatch', (records) => {
+      for (const { key, record } of records) {
+        if (isDecisionKey(key)) this.#onDecision(node, key, record);
+        else if (this.hasMade(record)) this.#checkCommitted(node, key, record);
+      }
+    });
+    node.before(gcThresholds, 'raise', (tokens, clockOf) => {
+      const raised = new Set(this.#unstored.size === 0 ? [] : tokens);
+      for (const write of this.#unstored) {
+        const { key, record } = write;
+        if (isStored(write)) this.#unstored.delete(write);
+        else if (raised.has(key.token) && isPassed(write, clockOf(key.token)))
+          node.report(`passes the committed ${formatVersion(record.version)} in GC`, key);
+      }
+    });
+  }
+
+  #attemptOf(decisionKey: Uint8Array): Attempt {
+    const requestId = Buffer.from(decisionKey).toString('hex').slice(-idHexLength);
+    return entryOf(this.#attempts, requestId, () => ({ holders: new Map(), earlyRemovals: [] }));
+  }
+
+  #observeIntents(node: AuditedNode): void {
+    const { intents } = node.parts.storage;
+    const acknowledgedAtMs = new WeakMap<HeldIntent, number>();
+    node.onRequest(['intend'], ({ intent }) => {
+      if (intent === undefined) return undefined;
+      const { holders } = this.#attemptOf(intent.decision.key);
+      const key = node.keyOf(intent.key);
+      return ({ outcome }) => {
+        if (outcome !== 'ok') return;
+        entryOf(holders, key, () => new Set()).add(node.name);
+        const held = intents.find(intent);
+        if (held) acknowledgedAtMs.getOrInsert(held, node.host.monotonicMs());
+      };
+    });
+    node.before(intents, 'remove', (held) => {
+      const heldMs = node.host.monotonicMs() - (acknowledgedAtMs.get(held) ?? -Infinity);
+      if (heldMs >= requestLifeMsMax || intents.find(held) !== held) return;
+      const key = node.keyOf(held.key);
+      if (!node.isComplete(key.token) || !node.lacks(key, held.version)) return;
+      const attempt = this.#attemptOf(held.decision.key);
+      const version = formatVersion(held.version);
+      const problem = `key ${Buffer.from(key.key).toString('hex')}: ${node.name} removes the intent of the committed ${version} before it holds that version`;
+      if (attempt.writes === undefined) attempt.earlyRemovals.push(problem);
+      else this.#cluster.problems.add(problem);
+    });
+  }
+
+  #checkIntended(node: AuditedNode, { holders }: Attempt, writes: readonly CommittedWrite[]): void {
+    for (const { key, record } of writes) {
+      if (!this.#isQuorumInAnyRing(node, key, (name) => holders.get(key)?.has(name) === true))
+        node.report(`commits ${formatVersion(record.version)} without a quorum of intents`, key);
+    }
+  }
+
+  #checkStored(node: AuditedNode, writes: readonly CommittedWrite[]): void {
+    for (const { key, record } of writes) {
+      const hasStored = (name: string) =>
+        [...key.writes.values()].some((stored) =>
+          stored.some(
+            (write) =>
+              write.by.name === name && compareVersions(write.record.version, record.version) >= 0,
+          ),
+        ) || this.#cluster.nodes.get(name)?.lacks(key, record.version) !== true;
+      if (!isStored({ key, record }) || !this.#isQuorumInAnyRing(node, key, hasStored))
+        node.report(`deletes a commit before ${formatVersion(record.version)} is stored`, key);
+    }
+  }
+
+  #isQuorumInAnyRing(node: AuditedNode, key: AuditedKey, has: (name: string) => boolean): boolean {
+    const rings = [node.ring, ...this.#cluster.rings.values()];
+    return rings.some((ring) => isQuorum(ring.placeOf(key.token), has));
+  }
+
+  #onDecision(
+    node: AuditedNode,
+    key: Uint8Array,
+    { version, value, origin }: VersionedValue,
+  ): void {
+    if (version.number !== 1) {
+      if (value !== undefined) node.report('stores a commit that is not its first decision');
+      return;
+    }
+    const attempt = this.#attemptOf(key);
+    const kind = value === undefined ? 'abort' : 'commit';
+    const outcome = `${kind} ${formatVersion(version)} of request ${origin?.requestId}`;
+    attempt.outcome ??= outcome;
+    if (attempt.outcome !== outcome)
+      node.report(`stores the ${outcome} after the ${attempt.outcome}`, node.keyOf(key));
+    if (value === undefined || attempt.writes !== undefined) return;
+    attempt.writes = writesIn(node, value);
+    this.commits.push(attempt.writes);
+    for (const write of attempt.writes) this.#unstored.add(write);
+    for (const problem of attempt.earlyRemovals) this.#cluster.problems.add(problem);
+  }
+
+  #checkCommitted(node: AuditedNode, bytes: Uint8Array, { version, origin }: VersionedValue): void {
+    const isSame = ({ key, record }: CommittedWrite) =>
+      bytesToMapKey(key.key) === bytesToMapKey(bytes) &&
+      compareVersions(record.version, version) === 0;
+    if (!this.#attempts.get(origin?.requestId ?? '')?.writes?.some(isSame))
+      node.report(`stores ${formatVersion(version)} without a commit`, node.keyOf(bytes));
+  }
+}
+
+function writesIn(node: AuditedNode, commit: Value): CommittedWrite[] {
+  const owned = { ...commit, bytes: Uint8Array.from(commit.bytes) };
+  return (decodeCommit(owned) ?? []).map(({ key, record }) => ({ key: node.keyOf(key), record }));
+}
+
+/** Whether any replica has begun to store a record, or a later write of its key. */
+function isStored({ key, record }: CommittedWrite): boolean {
+  return key.records
+    .values()
+    .some(
+      ({ version }) =>
+        !isThresholdVersion(version) && compareVersions(version, record.version) >= 0,
+    );
+}
+
+/** Whether a threshold would hide a record. A chain of conditional writes continues under its old clock. */
+function isPassed({ record }: CommittedWrite, threshold: bigint): boolean {
+  const isCreate = record.version.number === 1 && record.origin?.keyAbsentSince !== undefined;
+  return madeAt(record) < threshold || (isCreate && record.version.clock < threshold);
+}
