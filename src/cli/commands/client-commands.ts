@@ -12,12 +12,14 @@ import { shortCommands } from './short-commands.ts';
 import { snapshotCommand } from './snapshot-command.ts';
 import { statusCommand } from './status-command.ts';
 import { topCommand } from './top-command.ts';
+import { transactCommand } from './transact-command.ts';
 import { usageCommand } from './usage-command.ts';
 import { watchCommand } from './watch-command.ts';
 
 /** The client commands that the CLI and the console share, in help order. */
 export const clientCommands: readonly Command[] = [
   ...shortCommands,
+  transactCommand,
   watchCommand,
   locksCommand,
   locateCommand,

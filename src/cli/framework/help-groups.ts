@@ -11,6 +11,7 @@ const commandGroups: Readonly<Record<string, readonly string[]>> = {
     'ttl',
     'expire',
     'list',
+    'transact',
     'watch',
     'lock',
     'locks',

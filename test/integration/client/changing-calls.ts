@@ -19,6 +19,13 @@ export interface Fixture {
   readonly file: string;
 }
 
+const transactionOf = ({ key, version }: Fixture) => ({
+  steps: [
+    { textKey: key, ifVersion: version, put: { value: 'new' } },
+    { textKey: `${key}:a`, delete: true },
+  ],
+});
+
 /** The JSON requests of each changing RPC. The typed client's calls cover `pipeline`. */
 export const rpcs: Record<string, readonly ((fixture: Fixture) => object)[]> = {
   put: [
@@ -28,6 +35,7 @@ export const rpcs: Record<string, readonly ((fixture: Fixture) => object)[]> = {
   delete: [({ key }) => ({ textKey: key }), ({ key }) => ({ textKey: key, ifPresent: true })],
   increment: [({ key }) => ({ textKey: key, by: 1 })],
   expire: [({ key }) => ({ textKey: key, ttl: '60s' })],
+  transact: [transactionOf],
   acquire: [({ key }) => ({ name: key })],
   renew: [({ lease }) => ({ lease })],
   release: [({ lease }) => ({ lease })],
@@ -127,6 +135,7 @@ export const commands: Record<string, readonly Row<(fixture: Fixture) => string>
   ],
   increment: [[({ key }) => key]],
   expire: [[({ key }) => `${key} 1h`]],
+  transact: [[(fixture) => JSON.stringify(transactionOf(fixture))]],
   ring: [[() => 'pause', 'several steps']],
   hints: [[() => 'drop replica0', 'several steps']],
   import: [[({ file }) => file, 'several steps']],

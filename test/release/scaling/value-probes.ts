@@ -56,6 +56,11 @@ const commands = [
   commandProbe('increment (of a value that is no counter)', stored, ({ quorate, prefix }) =>
     quorate(['increment', prefix], { exitCode: 4 }),
   ),
+  commandProbe('transact (JSON)', { ...large, calls: ['Transact'] }, async (scope) => {
+    const step = { textKey: scope.prefix, put: { json: documentOf(scope.size) } };
+    const input = JSON.stringify({ steps: [step] });
+    assert.match(await scope.quorate(['transact', '-'], { input }), /stored/);
+  }),
   // Linux limits an argument to 128 KiB.
   commandProbe('rpc (Put)', { ...large, usual: 12_000 }, async ({ quorate, prefix, size }) => {
     const request = JSON.stringify({ textKey: prefix, json: documentOf(size) });
