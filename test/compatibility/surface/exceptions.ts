@@ -22,6 +22,10 @@ export const exceptions: readonly Exception[] = [
     ],
   },
   {
+    reason: 'The client has transactions. A fake of the whole client must follow.',
+    matches: [/^type \S+ (QuorateClient|TestCluster) extended connect\.transact(ion)?$/],
+  },
+  {
     reason: 'A node reports this field only while it is short of CPU, as it was for the record.',
     matches: [/^outage "status" \S+\.eventLoopDelayMs /],
   },
