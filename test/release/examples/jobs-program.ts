@@ -12,7 +12,7 @@ export interface ProgramCommand {
   readonly env?: NodeJS.ProcessEnv;
 }
 
-/** A running Python or Go example. Both have the same input and output. */
+/** A running example that reads lines. The job lists in Python and Go have the same input and output. */
 export class JobsProgram implements Disposable {
   readonly #child: ChildProcessWithoutNullStreams;
   readonly #lines: string[] = [];

@@ -15,6 +15,7 @@ import { checkContention } from './lock-contention.ts';
 import { checkFreezes } from './lock-freezes.ts';
 import { checkPipeline } from './pipeline.ts';
 import { checkMistakes, checkSecuredFailover } from './security.ts';
+import { checkTransfer } from './transfer.ts';
 
 readArguments(`npm run test:release -- examples: tests the examples that download their own dependencies
 
@@ -41,7 +42,13 @@ const python = lazily(async () => {
   const files = ['quorate/v1/key_value.proto', 'quorate/v1/lock.proto'];
   await outputOf(cwd, [program, '-m', 'grpc_tools.protoc', ...flags, ...files]);
   const command = (script: string) => ({ program, args: [script], cwd });
-  return { program, cwd, jobs: command('jobs.py'), lock: command('hold.py') };
+  return {
+    program,
+    cwd,
+    jobs: command('jobs.py'),
+    lock: command('hold.py'),
+    transfer: command('transfer.py'),
+  };
 });
 
 const go = lazily(async () => {
@@ -90,6 +97,9 @@ it('the Python program in docs/develop/grpc.md prints the output in its last com
   );
   assert.equal(await outputOf(cwd, [program, '-c', source]), /# (.*)\n$/.exec(sample.text)?.[1]);
 });
+
+it('Python transfers money exactly once while coordinators are killed', async (context) =>
+  checkTransfer(context, (await python()).transfer));
 
 it('Python greenlets take turns with a lock under gevent', async (context) => {
   const { program, cwd } = await python();
