@@ -1,6 +1,8 @@
 import { encodeText, formatHex } from '../../../src/base/bytes.ts';
+import { decisionKeyOf } from '../../../src/model/decision-key.ts';
 import { RecordPacker } from '../../../src/model/packed-records.ts';
 import { serializeRecord } from '../../../src/model/record-layout.ts';
+import { Ring } from '../../../src/model/ring.ts';
 import { clockMax, formatVersion } from '../../../src/model/version.ts';
 import type { VersionedValue } from '../../../src/model/versioned-value.ts';
 import type {
@@ -60,6 +62,8 @@ const anyClock = fc.bigInt({ min: 0n, max: clockMax });
 const maybeKey = fc.option(arbitraryKey, { nil: undefined });
 const maybeVersion = fc.option(arbitraryVersion, { nil: undefined });
 
+const maybeTrue = fc.constantFrom(true, undefined);
+
 const arbitraryPosition = fc.record({ runId: anyClock, number: fc.nat() });
 
 const arbitraryTokenRequest: fc.Arbitrary<ReplicaRequest> = fc.oneof(
@@ -91,6 +95,8 @@ const arbitraryTokenRequest: fc.Arbitrary<ReplicaRequest> = fc.oneof(
     sent: tokens,
     isOutline: fc.boolean(),
     groups: fc.array(tokens, { maxLength: 2 }),
+    passesIntents: maybeTrue,
+    includesDecisions: maybeTrue,
   }),
   fc.record({ operation: fc.constant('repair-tokens' as const), tokens, round: anyClock }),
   fc.record({
@@ -108,6 +114,7 @@ const arbitraryTokenRequest: fc.Arbitrary<ReplicaRequest> = fc.oneof(
   fc.record({
     operation: fc.constantFrom(
       'gc-settle' as const,
+      'gc-drain' as const,
       'gc-prepare' as const,
       'gc-raise' as const,
       'gc-end' as const,
@@ -171,11 +178,12 @@ const arbitraryKeyRequest: fc.Arbitrary<ReplicaRequest> = fc
     fc.constantFrom('read-value', 'read-version', 'query-version', 'store', 'replicate'),
     arbitraryKey,
     arbitraryRecord,
+    maybeTrue,
   )
-  .map(([operation, key, record]) =>
+  .map(([operation, key, record, passesIntents]) =>
     operation === 'store' || operation === 'replicate'
       ? { operation, key, record }
-      : { operation, key },
+      : { operation, key, passesIntents },
   );
 
 const arbitraryConditional = arbitraryRecord.filter(({ origin }) => origin !== undefined);
@@ -211,13 +219,38 @@ const arbitraryVote: fc.Arbitrary<ReplicaRequest> = fc.oneof(
     key: arbitraryKey,
     ballot: arbitraryBallot,
     proposal: arbitraryConditional,
-    isDecisive: fc.constantFrom(true, undefined),
+    isDecisive: maybeTrue,
   }),
   fc.record({
-    operation: fc.constant('list-proposals' as const),
+    operation: fc.constantFrom('list-proposals' as const, 'list-intents' as const),
     key: fc.uint8Array({ maxLength: 9 }),
     tokens,
   }),
+);
+
+const arbitraryIntent = fc.record({
+  key: arbitraryKey,
+  version: arbitraryVersion,
+  madeAt: anyClock,
+  decision: fc.record({
+    key: fc
+      .tuple(fc.nat({ max: 255 }), fc.uint8Array({ minLength: 16, maxLength: 16 }))
+      .map(([token, id]) => decisionKeyOf(token, id)),
+    absentVersion: maybeVersion,
+  }),
+});
+
+const arbitraryIntentRequest: fc.Arbitrary<ReplicaRequest> = fc.oneof(
+  fc
+    .record({
+      operation: fc.constant('intend' as const),
+      key: arbitraryKey,
+      base: maybeVersion,
+      intent: fc.option(arbitraryIntent, { nil: undefined }),
+      isDeleteOnly: fc.boolean(),
+    })
+    .map((request) => ({ ...request, key: request.intent?.key ?? request.key })),
+  fc.record({ operation: fc.constant('withdraw' as const), intent: arbitraryIntent }),
 );
 
 const batchOf = (record: fc.Arbitrary<VersionedValue>) =>
@@ -256,6 +289,7 @@ const arbitraryRequest = fc.oneof(
   arbitraryTokenRequest,
   arbitraryVote,
   arbitraryBatch,
+  arbitraryIntentRequest,
 );
 
 const arbitraryEpoch = fc.option(fc.integer({ min: 1, max: 1e6 }), { nil: undefined });
@@ -301,6 +335,12 @@ function arbitraryReply(ms: number): fc.Arbitrary<ReplicaReply> {
       { requiredKeys: ['outcome', 'succeeded'] },
     ),
     fc.record({ outcome: fc.constant('bootstrapped' as const), tokens }),
+    fc.record({
+      outcome: fc.constant('intents' as const),
+      intents: fc.array(arbitraryIntent, { maxLength: 3 }),
+      next: maybeKey,
+    }),
+    thresholds.map((bytes) => ({ outcome: 'view', state: 'open', thresholds: bytes }) as const),
     fc.record({
       outcome: fc.constant('digested' as const),
       digests: fc.array(
@@ -364,6 +404,7 @@ function arbitraryReply(ms: number): fc.Arbitrary<ReplicaReply> {
       { outcome: 'refused', reason: 'corrupt' },
       { outcome: 'refused', reason: 'below-gc-threshold' },
       { outcome: 'refused', reason: 'not-now' },
+      { outcome: 'refused', reason: 'blocked' },
       { outcome: 'refused', reason: 'superseded' },
       { outcome: 'refused', reason: 'stale-ring' },
       { outcome: 'refused', reason: 'unreadable' },
@@ -400,7 +441,7 @@ export const arbitraryReplies: fc.Arbitrary<readonly LinkReply[]> = clockMs.chai
 );
 
 const arbitraryRingFrame = fc
-  .constantFrom(ringOf('a'), ringOf('a', 'b', 'c', 'd'))
+  .constantFrom(ringOf('a'), someRing, new Ring({ ...someRing, hasTransactions: true }))
   .map((ring) => ({ kind: 'ring', ring }) as const);
 
 export const arbitraryRequestFrame: fc.Arbitrary<RequestFrame> = fc.oneof(

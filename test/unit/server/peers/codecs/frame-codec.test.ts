@@ -30,6 +30,7 @@ import type {
   ResponseFrame,
 } from '../../../../../src/server/peers/codecs/frames.ts';
 import { isBatch } from '../../../../../src/server/protocol/batch-messages.ts';
+import type { Intent } from '../../../../../src/server/protocol/intent-messages.ts';
 import { isLockRequest } from '../../../../../src/server/protocol/lock-messages.ts';
 import type { ComparedVersion } from '../../../../../src/server/protocol/repair-messages.ts';
 import type {
@@ -189,13 +190,13 @@ function wireKeyedVersion({ key, version }: ComparedVersion) {
 
 function wireSliceRequest(request: ReplicaRequest) {
   if (!('sent' in request)) return undefined;
-  const { range, isReverse, limit, bytesMax, isOutline } = request;
+  const { range, isReverse, limit, bytesMax, isOutline, includesDecisions } = request;
   const [start, end] = [Buffer.from(range.start), Buffer.from(range.end ?? [])];
   const [sent, groups] = [
     Buffer.from(request.sent),
     request.groups.map((each) => Buffer.from(each)),
   ];
-  return { start, end, isReverse, limit, bytesMax, sent, isOutline, groups };
+  return { start, end, isReverse, limit, bytesMax, sent, isOutline, groups, includesDecisions };
 }
 
 function wireSlice(reply: ReplicaReply) {
@@ -220,13 +221,35 @@ function wireBatch(request: ReplicaRequest) {
   };
 }
 
+function wireIntent({ key, version, madeAt, decision }: Intent) {
+  return {
+    key: asBuffer(key),
+    version: wireVersion(version),
+    madeAt,
+    decisionKey: asBuffer(decision.key),
+    absentVersion: decision.absentVersion && wireVersion(decision.absentVersion),
+  };
+}
+
+function wireIntend(request: ReplicaRequest) {
+  if (request.operation !== 'intend' && request.operation !== 'withdraw') return undefined;
+  const { key, base, isDeleteOnly } = request.operation === 'intend' ? request : {};
+  return {
+    key: Buffer.from(key ?? []),
+    base: base && wireVersion(base),
+    intent: request.intent && wireIntent(request.intent),
+    isDeleteOnly: isDeleteOnly ?? false,
+  };
+}
+
 function wireRequest({ id, timeoutMs, request }: LinkRequest) {
   const stored = 'record' in request ? request.record : undefined;
   const accepted = 'proposal' in request ? request.proposal : stored;
   const record = accepted && wireRecord(accepted);
   const vote = wireVote(request);
   const operation = operations[request.operation];
-  const key = Buffer.from('key' in request ? request.key : []);
+  const intend = wireIntend(request);
+  const key = Buffer.from('key' in request && intend === undefined ? request.key : []);
   const tokens = Buffer.from('tokens' in request ? request.tokens : []);
   const round = ('round' in request && request.round) || 0n;
   const clock = 'clock' in request ? request.clock : 0n;
@@ -244,7 +267,8 @@ function wireRequest({ id, timeoutMs, request }: LinkRequest) {
   const firstNumber = 'firstNumber' in request ? request.firstNumber : undefined;
   const range = { endKey, partKeys, firstNumber, batch: wireBatch(request) };
   const sender = 'sender' in request ? request.sender : undefined;
-  const forwarded = { sender, lock: wireLockCall(request), intend: undefined };
+  const passesIntents = 'passesIntents' in request ? request.passesIntents : undefined;
+  const forwarded = { sender, lock: wireLockCall(request), intend, passesIntents };
   return { id, operation, timeoutMs, epoch, key, record, isHeld, ...range, ...rare, ...forwarded };
 }
 
@@ -346,7 +370,7 @@ function wireReply(linkReply: LinkReply) {
       isIncomplete: !changed.isComplete,
       hasMore: changed.hasMore,
     },
-    nextKey: Buffer.from((listed ?? proposals)?.next ?? []),
+    nextKey: Buffer.from(('next' in reply && reply.next) || []),
     promise: wirePromise(reply),
     slice: wireSlice(reply),
     lock: wireLockResult(reply),
@@ -357,7 +381,7 @@ function wireReply(linkReply: LinkReply) {
       ballot: wireVersion(proposal.ballot),
       record: wireRecord(proposal.record),
     })),
-    intents: [],
+    intents: reply.outcome === 'intents' ? reply.intents.map(wireIntent) : [],
     floors: Buffer.from(('thresholds' in reply && reply.thresholds) || []),
     succeeded: Buffer.from('succeeded' in reply ? reply.succeeded : []),
     ringVote: reply.outcome === 'ring-promised' ? wireRingVote(reply.accepted) : undefined,
