@@ -22,6 +22,7 @@ import { restoreScenarioMutants } from './restore-mutants.ts';
 import { ringMutants, ringScenarioMutants } from './ring-mutants.ts';
 import { simulatorScenarioMutants } from './simulator-mutants.ts';
 import { storageMutants, storageScenarioMutants } from './storage-mutants.ts';
+import { transactionRuleMutants } from './transaction-rule-mutants.ts';
 import { watchMutants, watchScenarioMutants } from './watch-mutants.ts';
 
 /** Mutants that the simulator must detect. */
@@ -74,6 +75,7 @@ export const scenarioMutants: readonly ScenarioMutant[] = [
   ...ringScenarioMutants,
   ...simulatorScenarioMutants,
   ...storageScenarioMutants,
+  ...transactionRuleMutants,
   ...watchScenarioMutants,
 ];
 
