@@ -6,8 +6,8 @@ import { askReplica } from '../protocol/ask-replica.ts';
 import type { Intent } from '../protocol/intent-messages.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
-import { versionUnlessCorrupt } from '../replica/replica-reads.ts';
 import type { Storage } from '../storage/records/storage.ts';
+import { versionUnlessCorrupt } from '../storage/records/visible-version.ts';
 
 interface CopyContext extends NodeContext {
   readonly replicas: ReplicaDirectory;

@@ -1,20 +1,13 @@
-import { QuorateError } from '../../base/quorate-error.ts';
 import type { Token } from '../../model/partitioner.ts';
 import type { RingView } from '../../model/ring.ts';
-import {
-  clockAtMs,
-  compareVersions,
-  newerVersion,
-  thresholdVersion,
-  type Version,
-} from '../../model/version.ts';
+import { clockAtMs, compareVersions, newerVersion, thresholdVersion } from '../../model/version.ts';
 import { isAbsentBefore, madeAt, type VersionedValue } from '../../model/versioned-value.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { VersionDifference } from '../protocol/repair-messages.ts';
 import { type ReplicaReply, type ReplicaRequest, refused } from '../protocol/replica-messages.ts';
-import type { RecordStore, Storage } from '../storage/records/storage.ts';
-import { visibleVersion } from '../storage/records/visible-version.ts';
+import type { Storage } from '../storage/records/storage.ts';
+import { isCorruptionError, visibleVersion } from '../storage/records/visible-version.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 
 /** The dependencies of a replica's read path. */
@@ -133,23 +126,5 @@ export class ReplicaReads {
 
   #isCollected(token: Token, record: VersionedValue): boolean {
     return isAbsentBefore(record, this.#gcThresholds.gcThresholdOf(token));
-  }
-}
-
-/** Whether a record could not be read because it is corrupt. */
-export function isCorruptionError(error: unknown): boolean {
-  return error instanceof QuorateError && error.code === 'RECORD_DAMAGED';
-}
-
-/** The stored version of a key; `undefined` if it has none or is corrupt. */
-export function versionUnlessCorrupt(
-  storage: Pick<RecordStore, 'versionOf'>,
-  key: Uint8Array,
-): Version | undefined {
-  try {
-    return storage.versionOf(key);
-  } catch (error: unknown) {
-    if (!isCorruptionError(error)) throw error;
-    return undefined;
   }
 }

@@ -27,7 +27,7 @@ import { askReplica } from '../protocol/ask-replica.ts';
 import type { Decision } from '../protocol/intent-messages.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
-import type { BlockedKeys } from '../status/warnings/blocked-keys.ts';
+import type { BlockedKeys } from '../status/blocked-keys.ts';
 import type { HeldIntent } from '../storage/records/intents.ts';
 import type { Storage } from '../storage/records/storage.ts';
 import {

@@ -18,12 +18,12 @@ import type {
   ReplicaReply,
   ReplicaRequest,
 } from '../../../src/server/protocol/replica-messages.ts';
+import type { Doubt } from '../../../src/server/storage/records/proposals.ts';
 import {
   isCorruptionError,
   versionUnlessCorrupt,
-} from '../../../src/server/replica/replica-reads.ts';
-import type { Doubt } from '../../../src/server/storage/records/proposals.ts';
-import { visibleVersion } from '../../../src/server/storage/records/visible-version.ts';
+  visibleVersion,
+} from '../../../src/server/storage/records/visible-version.ts';
 import type { IsQuorum } from '../../simulation/checkers/paxos-rules.ts';
 import { QuorumRules } from '../../simulation/checkers/quorum-rules.ts';
 import { isQuorum } from '../audits/audited-cluster.ts';

@@ -1,7 +1,7 @@
 import type { NodeContext } from '../../protocol/node-context.ts';
+import { type BlockedKeys, blockedKeysWarning } from '../blocked-keys.ts';
 import type { HealthMonitor } from '../monitors/health-monitor.ts';
 import { type Warning, warningsOf } from '../warning.ts';
-import { type BlockedKeys, blockedKeysWarning } from './blocked-keys.ts';
 
 interface WarningSources {
   readonly context: Pick<NodeContext, 'failingTasks' | 'node'>;

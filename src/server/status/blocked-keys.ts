@@ -1,5 +1,5 @@
-import type { QuorateError } from '../../../base/quorate-error.ts';
-import { shorten } from '../../../base/quote.ts';
+import type { QuorateError } from '../../base/quorate-error.ts';
+import { shorten } from '../../base/quote.ts';
 
 /** The intents of one transaction that a replica has failed to resolve. */
 export interface BlockedKeys {
