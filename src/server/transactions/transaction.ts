@@ -226,6 +226,7 @@ export class Transaction {
 
   /** The new records, by step; `undefined` while this node can issue no write time after the bases. */
   #recordsAfter(bases: readonly Base[], requestId: string): readonly Base[] | undefined {
+    requireTrustedClock(this.#context, { level: 'QUORUM', isLinearizable: true });
     const latest = bases.reduce((clock, base) => laterClock(clock, base ? madeAt(base) : 0n), 0n);
     const made = nextPaxosClock(this.#context, latest);
     if (made === undefined) return undefined;
@@ -296,10 +297,7 @@ export class Transaction {
       this.#isDeleteOnly ? 'delete' : 'put',
     );
     const asked = request.intent === undefined ? plan.readable : acceptorsOf(plan);
-    if (request.intent !== undefined) {
-      requireWritable(this.#context, plan);
-      requireTrustedClock(this.#context, plan);
-    }
+    if (request.intent !== undefined) requireWritable(this.#context, plan);
     requireReplicas(plan, asked);
     return { request: { epoch: plan.ringEpoch, ...request }, quorums: plan.quorums, asked };
   }

@@ -601,6 +601,13 @@ const enablingMutants = foundBy('enabling', [
 ]);
 
 export const transactionRuleMutants: readonly ScenarioMutant[] = [
+  ...foundBy('transactions', [
+    [
+      'retries a transaction on a skewed clock until its deadline',
+      'is refused with CLOCK_SKEW',
+      edit(coordinator, 'requireTrustedClock(this.#context,', 'Boolean(this.#context,'),
+    ],
+  ]),
   ...recoveryMutants,
   ...isolationMutants,
   ...lostReplicaMutants,

@@ -51,4 +51,22 @@ describe('a transaction', () => {
     assert.equal(winners.length, 1);
     assert.deepEqual(await valuesIn(cluster), [...winners, ...winners, ...winners]);
   });
+
+  for (const [direction, skewMs] of [
+    ['ahead', 600_000],
+    ['behind', -600_000],
+  ] as const) {
+    it(`is refused with CLOCK_SKEW by a coordinator whose clock is far ${direction}`, async () => {
+      const cluster = await SimulatedCluster.start();
+      await cluster.put('replica1', 7, 'old');
+      cluster.host('replica3').skewMs = skewMs;
+      await cluster.time.advance(5_000);
+      const steps = [{ key: Uint8Array.of(7), write: { value: textValue('new') } }];
+      await assert.rejects(cluster.time.settle(start(cluster, 'replica3', steps), 100), {
+        code: 'CLOCK_SKEW',
+        message: /was not applied: the clock of replica3 differs/,
+        mayHaveApplied: false,
+      });
+    });
+  }
 });
