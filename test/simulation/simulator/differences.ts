@@ -1,7 +1,7 @@
 import { formatHex } from '../../../src/base/bytes.ts';
 import { compareVersions, formatVersion, thresholdVersion } from '../../../src/model/version.ts';
 import { isAbsentBefore } from '../../../src/model/versioned-value.ts';
-import { versionUnlessCorrupt } from '../../../src/server/replica/replica-reads.ts';
+import { versionUnlessCorrupt } from '../../../src/server/storage/records/visible-version.ts';
 import { type SimulatedCluster, textOf } from '../../support/simulated-cluster.ts';
 import { realtimeStartMs } from '../../support/simulated-time.ts';
 
