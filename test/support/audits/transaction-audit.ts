@@ -2,21 +2,33 @@
  * Checks the premises of transactions:
  *
  * - A coordinator commits only after a quorum of each written key has acknowledged its intent.
+ * - A transaction is applied only if a quorum of each key has confirmed its base after all those intents.
+ * - A replica confirms no base below its own version, and none beside a proposal or another intent.
+ * - A replica answers no linearizable read and casts no vote while it has an intent from before the request.
  * - A decision has one outcome, and no replica stores a transaction's record without a commit.
  * - A replica keeps an intent that it has acknowledged until the attempt has failed, or until it holds that
  *   version or a newer one. The exception is a recovery that cannot catch up for longer than any request lives.
  * - A commit is deleted only after a quorum has stored each of its records, or a newer one.
  * - No GC threshold passes a committed record that has not been stored.
  */
-import { bytesToMapKey } from '../../../src/base/bytes.ts';
+import { bytesToMapKey, formatHex } from '../../../src/base/bytes.ts';
 import { requestLifeMsMax } from '../../../src/base/limits.ts';
 import { isDecisionKey } from '../../../src/model/decision-key.ts';
-import { compareVersions, formatVersion, isThresholdVersion } from '../../../src/model/version.ts';
+import { isWithin } from '../../../src/model/key-range.ts';
+import { TokenSet } from '../../../src/model/token-set.ts';
+import type { TransactionResult, TransactionStep } from '../../../src/model/transaction.ts';
+import {
+  compareVersions,
+  formatVersion,
+  isThresholdVersion,
+  type Version,
+  versionAfter,
+} from '../../../src/model/version.ts';
 import { madeAt, type Value, type VersionedValue } from '../../../src/model/versioned-value.ts';
 import type { HeldIntent } from '../../../src/server/storage/records/intents.ts';
 import { decodeCommit } from '../../../src/server/transactions/decision.ts';
 import { type AuditedCluster, type AuditedKey, entryOf, isQuorum } from './audited-cluster.ts';
-import type { AuditedNode } from './audited-node.ts';
+import type { AuditedNode, OnReply } from './audited-node.ts';
 
 /** A record in a commit. */
 export interface CommittedWrite {
@@ -26,8 +38,10 @@ export interface CommittedWrite {
 
 /** One attempt of a transaction, which has its own decision key. */
 interface Attempt {
-  /** The nodes that have acknowledged each intent. */
-  readonly holders: Map<AuditedKey, Set<string>>;
+  /** When each node first acknowledged each intent; see {@link AuditedCluster.nextSequence}. */
+  readonly holders: Map<AuditedKey, Map<string, number>>;
+  /** When a quorum of every written key had done so. Set when the coordinator commits. */
+  intendedAt?: number;
   /** The first decision that a replica has begun to store. */
   outcome?: string;
   /** Set once that is a commit. */
@@ -44,6 +58,8 @@ export class TransactionAudit {
   readonly #cluster: AuditedCluster;
   /** By the request ID of its records, which is the end of its decision key. */
   readonly #attempts = new Map<string, Attempt>();
+  /** By key and base, when the latest `intend` request that each node has confirmed arrived there. */
+  readonly #confirmations = new Map<string, Map<string, number>>();
   readonly #unstored = new Set<CommittedWrite>();
 
   constructor(cluster: AuditedCluster) {
@@ -58,6 +74,14 @@ export class TransactionAudit {
   observe(node: AuditedNode): void {
     const { coordinator, gcThresholds, storage } = node.parts;
     this.#observeIntents(node);
+    this.#observeConfirmations(node);
+    this.#observeWaits(node);
+    node.before(coordinator, 'transact', (steps) => {
+      const startAt = this.#cluster.nextSequence();
+      return node.onFulfilled((result: TransactionResult) => {
+        if (result.isApplied) this.#checkValidated(node, steps, result.versions, startAt);
+      });
+    });
     node.before(coordinator, 'writeIf', ({ key, change }) => {
       if (!isDecisionKey(key) || change.kind !== 'write') return;
       const { condition, value } = change;
@@ -84,7 +108,7 @@ export class TransactionAudit {
   }
 
   #attemptOf(decisionKey: Uint8Array): Attempt {
-    const requestId = Buffer.from(decisionKey).toString('hex').slice(-idHexLength);
+    const requestId = formatHex(decisionKey).slice(-idHexLength);
     return entryOf(this.#attempts, requestId, () => ({ holders: new Map(), earlyRemovals: [] }));
   }
 
@@ -97,28 +121,106 @@ export class TransactionAudit {
       const key = node.keyOf(intent.key);
       return ({ outcome }) => {
         if (outcome !== 'ok') return;
-        entryOf(holders, key, () => new Set()).add(node.name);
+        entryOf(holders, key, () => new Map()).getOrInsert(node.name, this.#cluster.nextSequence());
         const held = intents.find(intent);
         if (held) acknowledgedAtMs.getOrInsert(held, node.host.monotonicMs());
       };
     });
     node.before(intents, 'remove', (held) => {
       const heldMs = node.host.monotonicMs() - (acknowledgedAtMs.get(held) ?? -Infinity);
-      if (heldMs >= requestLifeMsMax || intents.find(held) !== held) return;
+      if (heldMs >= requestLifeMsMax || !isHeld(node, held)) return;
       const key = node.keyOf(held.key);
       if (!node.isComplete(key.token) || !node.lacks(key, held.version)) return;
       const attempt = this.#attemptOf(held.decision.key);
       const version = formatVersion(held.version);
-      const problem = `key ${Buffer.from(key.key).toString('hex')}: ${node.name} removes the intent of the committed ${version} before it holds that version`;
+      const problem = `key ${formatHex(key.key)}: ${node.name} removes the intent of the committed ${version} before it holds that version`;
       if (attempt.writes === undefined) attempt.earlyRemovals.push(problem);
       else this.#cluster.problems.add(problem);
     });
   }
 
-  #checkIntended(node: AuditedNode, { holders }: Attempt, writes: readonly CommittedWrite[]): void {
+  #observeConfirmations(node: AuditedNode): void {
+    const { storage } = node.parts;
+    node.onRequest(['intend'], ({ key: bytes, base, intent }) => {
+      const [key, arrivedAt] = [node.keyOf(bytes), this.#cluster.nextSequence()];
+      const own = intent && storage.intents.find(intent);
+      const others = storage.intents.of(bytes).filter((held) => held !== own);
+      const stored = node.inspect(() => storage.newestVersionOf(bytes));
+      const ballotOf = () => node.inspect(() => storage.proposalOf(bytes)?.ballot);
+      const ballot = ballotOf();
+      return ({ outcome }) => {
+        if (outcome !== 'ok') return;
+        const report = (reason: string) =>
+          node.report(`confirms the base ${formatVersion(base)} despite ${reason}`, key);
+        if (compareVersions(stored, base) > 0) report(formatVersion(stored));
+        if (others.some((held) => isHeld(node, held))) report('another intent');
+        if (ballot && compareVersions(ballot, ballotOf()) === 0) report('a proposal');
+        const nodes = entryOf(
+          this.#confirmations,
+          nameOf(bytes, intent?.version ?? versionAfter(base)),
+          () => new Map<string, number>(),
+        );
+        nodes.set(node.name, Math.max(arrivedAt, nodes.get(node.name) ?? 0));
+      };
+    });
+  }
+
+  #observeWaits(node: AuditedNode): void {
+    const { intents } = node.parts.storage;
+    const requireRemoved = (
+      operation: string,
+      earlier: readonly HeldIntent[],
+    ): OnReply | undefined => {
+      if (earlier.length === 0) return undefined;
+      return ({ outcome }) => {
+        const held = earlier.find((intent) => isHeld(node, intent));
+        if (held && ['ok', 'prepared', 'slice'].includes(outcome))
+          node.report(`answers ${operation} despite an intent`, node.keyOf(held.key));
+      };
+    };
+    node.onRequest(['prepare', 'accept'], ({ operation, key }) =>
+      requireRemoved(operation, intents.of(key)),
+    );
+    node.onRequest(['read-value', 'read-version'], ({ operation, epoch, key, passesIntents }) =>
+      requireRemoved(operation, epoch === undefined || passesIntents ? [] : intents.of(key)),
+    );
+    node.onRequest(['read-slice'], ({ operation, epoch, passesIntents, range, tokens }) => {
+      const isRead = ({ key }: HeldIntent) =>
+        isWithin(key, range) && TokenSet.fromBytes(tokens).has(node.keyOf(key).token);
+      const isExempt = epoch === undefined || passesIntents;
+      return requireRemoved(operation, isExempt ? [] : intents.all().filter(isRead));
+    });
+  }
+
+  #checkIntended(node: AuditedNode, attempt: Attempt, writes: readonly CommittedWrite[]): void {
     for (const { key, record } of writes) {
-      if (!this.#isQuorumInAnyRing(node, key, (name) => holders.get(key)?.has(name) === true))
+      const holders = attempt.holders.get(key) ?? new Map<string, number>();
+      const isQuorumAt = (at: number) =>
+        this.#isQuorumInAnyRing(node, key, (name) => (holders.get(name) ?? Infinity) <= at);
+      const intendedAt = holders.values().find(isQuorumAt);
+      if (intendedAt === undefined)
         node.report(`commits ${formatVersion(record.version)} without a quorum of intents`, key);
+      attempt.intendedAt = Math.max(attempt.intendedAt ?? 0, intendedAt ?? 0);
+    }
+  }
+
+  /** @param startAt when the call started, which is all that precedes the validation of a read-only one. */
+  #checkValidated(
+    node: AuditedNode,
+    steps: readonly TransactionStep[],
+    versions: readonly (Version | undefined)[],
+    startAt: number,
+  ): void {
+    const first = steps.findIndex(({ write }) => write !== undefined);
+    const written = steps[first] && node.keyOf(steps[first].key);
+    const requestId = written?.records.get(formatVersion(versions[first]))?.origin?.requestId;
+    const intendedAt = this.#attempts.get(requestId ?? '')?.intendedAt ?? startAt;
+    for (const [index, { key, write }] of steps.entries()) {
+      const next = write === undefined ? versionAfter(versions[index]) : versions[index];
+      const nodes = this.#confirmations.get(nameOf(key, next));
+      const hasConfirmed = (name: string) => (nodes?.get(name) ?? 0) > intendedAt;
+      if (!this.#isQuorumInAnyRing(node, node.keyOf(key), hasConfirmed))
+        node.report('applies a transaction whose base no quorum has validated', node.keyOf(key));
     }
   }
 
@@ -170,6 +272,15 @@ export class TransactionAudit {
     if (!this.#attempts.get(origin?.requestId ?? '')?.writes?.some(isSame))
       node.report(`stores ${formatVersion(version)} without a commit`, node.keyOf(bytes));
   }
+}
+
+/** Names a base by its successor. */
+function nameOf(key: Uint8Array, successor: Version | undefined): string {
+  return `${formatHex(key)} ${formatVersion(successor)}`;
+}
+
+function isHeld(node: AuditedNode, intent: HeldIntent): boolean {
+  return node.parts.storage.intents.find(intent) === intent;
 }
 
 function writesIn(node: AuditedNode, commit: Value): CommittedWrite[] {
