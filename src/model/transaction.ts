@@ -59,7 +59,7 @@ export function transactionBytes(steps: readonly TransactionStep[]): number {
 /** @throws QuorateError unless a transaction may have this many steps. */
 export function checkStepCount(count: number): void {
   if (count > 0 && count <= transactionKeysMax) return;
-  const message = `the transaction has ${count} steps, but it must have 1 to ${transactionKeysMax}`;
+  const message = `the transaction has ${count} steps, but it must have 1 to ${transactionKeysMax}: each key that it reads or writes is a step`;
   throw QuorateError.invalid('steps', message);
 }
 

@@ -1,10 +1,7 @@
-import { requestBytesMax } from '../../base/limits.ts';
+import { transactionFromJson } from '../../client/transport/dynamic-call.ts';
 import type { PlainValue, TransactOutcome } from '../../client/transport/responses.ts';
 import { formatKey } from '../../config/key-spelling.ts';
 import type { TransactionStep } from '../../model/transaction.ts';
-import { outgoingRequest } from '../../wire/codecs/outgoing-request.ts';
-import { jsonMethodAt } from '../../wire/schema/json-methods.ts';
-import { methods } from '../../wire/schema/methods.ts';
 import { defineCommand } from '../framework/command.ts';
 import { type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
 import { clientFlags, type OutputFormat, required } from '../framework/flags.ts';
@@ -36,21 +33,11 @@ export const transactCommand = defineCommand({
     if (args.request === '-' && session.isConsole)
       throw usageError('the console reads its commands from stdin: write the JSON after transact');
     const text = args.request === '-' ? readInputText() : args.request;
-    const json = readJson(text, 'the request', example);
-    const { request: transaction } = jsonMethodAt(methods.transact.path).prepare(json);
-    const { steps } = methods.transact.requestDeserialize(transaction);
-    // gRPC would refuse the message with an error that leaves the outcome unknown.
-    if (transaction.length > requestBytesMax)
-      throw usageError('the json values are too large for one gRPC message: send them as jsonText');
-    const request = outgoingRequest('put', keyOf(steps, 0), undefined, 'QUORUM', {});
-    const outcome = await session.ask(args, (client) => client.call({ ...request, transaction }));
+    const { steps, call } = transactionFromJson(readJson(text, 'the request', example));
+    const outcome = await session.ask(args, (client) => client.call(call));
     return printResult(session, steps, outcome as TransactOutcome<PlainValue>, args.output);
   },
 });
-
-function keyOf(steps: readonly TransactionStep[], index: number): Uint8Array {
-  return (steps[index] as TransactionStep).key;
-}
 
 function printResult(
   session: Session,
@@ -60,7 +47,7 @@ function printResult(
 ): ExitCode {
   if (!outcome.applied) {
     const { unmetStep, current } = outcome;
-    const key = formatKey(keyOf(steps, unmetStep));
+    const key = formatKey((steps[unmetStep] as TransactionStep).key);
     const subject = `Not applied: the condition of steps[${unmetStep}] does not hold: ${key}`;
     return printUnmet(session, { key, unmetStep }, subject, current, format);
   }

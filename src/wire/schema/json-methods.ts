@@ -9,7 +9,6 @@ import {
   toBinary,
   toJson,
 } from '@bufbuild/protobuf';
-import { assert } from '../../base/assert.ts';
 import { asBuffer } from '../../base/bytes.ts';
 import { parseIfRounded, stringifyExact } from '../../base/exact-json.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
@@ -51,13 +50,6 @@ let loaded: readonly JsonMethod[] | undefined;
 export function jsonMethods(): readonly JsonMethod[] {
   loaded ??= loadMethods();
   return loaded;
-}
-
-/** The JSON form of a unary or server-streaming method in the method table. */
-export function jsonMethodAt(path: string): JsonMethod {
-  const method = jsonMethods().find((each) => each.path === path);
-  assert(method !== undefined, 'the method takes one request');
-  return method;
 }
 
 function loadMethods(): readonly JsonMethod[] {
