@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { modes } from './modes.ts';
-import { allModes, sweep } from './sweep.ts';
+import { allModes, sweep, transactionModes } from './sweep.ts';
 
 describe('a sweep', () => {
   const parts = [
@@ -24,5 +24,11 @@ describe('a sweep', () => {
   it('of all modes omits none', () => {
     const swept = [...sweep(allModes, 0, () => false)].map(({ mode }) => mode);
     assert.deepEqual(new Set(swept), new Set(Object.keys(modes)));
+  });
+
+  it('can run 3,000 seeds that all have transactions', () => {
+    const seeds = [...sweep(transactionModes, 0, () => false)];
+    assert.equal(seeds.length, 3_000);
+    assert.ok(seeds.every(({ profile }) => profile?.hasTransactions));
   });
 });
