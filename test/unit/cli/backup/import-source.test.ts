@@ -78,6 +78,11 @@ describe('import formats', () => {
     }
   });
 
+  it('reads pairs with numeric keys as JSON, even without an extension', async () => {
+    const { values, code, messages } = await read('[65,"a"]\n[66,"b"]\n');
+    assert.deepEqual([Object.values(values), code], [['a', 'b'], 0], messages);
+  });
+
   it('refuses a header that lacks the key column', async () => {
     for (const content of ['value,ttl\nZürich,1h\n', 'ttl,value\n1h,Zürich\n']) {
       const { values, messages } = await read(content);
