@@ -139,6 +139,14 @@ describe('the console on a terminal', { skip }, () => {
     assert.equal(await storedAt('held'), undefined);
   });
 
+  it('keeps two pasted commands apart, and shows that they wait', async () => {
+    const terminal = await openConsole();
+    await terminal.press(bracketed('put first a\n'), '... ');
+    await terminal.press(`${bracketed('put second b\n')}\rget user:12\r`, 'value 12');
+    assert.deepEqual(await storedAt('first'), { kind: 'text', text: 'a' });
+    assert.deepEqual(await storedAt('second'), { kind: 'text', text: 'b' });
+  });
+
   it('runs every command of a script that types at the prompt', async () => {
     const terminal = await openConsole();
     await terminal.press('put typed x --ttl bogus\rput typed 1\rexit\r', '\u001b[?2004l');
