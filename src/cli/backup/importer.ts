@@ -4,7 +4,7 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import type { ImportMode, ImportOutcome, NodeClient } from '../../client/transport/node-client.ts';
 import { type KeySpelling, keyBytes } from '../../model/key-bytes.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
-import { describeError, type ExitCode, exitCodeOf, usageError } from '../framework/exit-code.ts';
+import { describeError, type ExitCode, exitCodeOf } from '../framework/exit-code.ts';
 import { BatchSize } from './batch-size.ts';
 import type { Chunked } from './formats/chunked.ts';
 import { type ImportItem, type ImportRecord, noVersion } from './formats/import-item.ts';
@@ -98,7 +98,7 @@ export class Importer {
   /** @returns a promise only if the caller must wait, which few records require. */
   #add(record: ImportRecord): Promise<void> | undefined {
     const { key, value } = record.entry;
-    const asNew = this.#isNew(record);
+    const asNew = this.#mode.asNew || record.entry.version === noVersion;
     const id = idOf(key);
     const content = value?.kind === 'bytes' ? value.bytes : value?.text;
     const bytes = id.length + Buffer.byteLength(content ?? '');
@@ -134,16 +134,6 @@ export class Importer {
   #isPending(id: string): boolean {
     for (const { records } of this.#sent.keys()) if (records.has(id)) return true;
     return this.#batch.records.has(id);
-  }
-
-  #isNew({ entry, line }: ImportRecord): boolean {
-    const { asNew, overwrite, dryRun } = this.#mode;
-    if (asNew || entry.version === noVersion) return true;
-    if (!overwrite && !dryRun) return false;
-    const flag = overwrite ? '--overwrite' : '--dry-run';
-    throw usageError(
-      `${flag} needs --as-new: line ${line} has a version, and never replaces a newer record`,
-    );
   }
 
   async #flush(): Promise<void> {

@@ -77,7 +77,7 @@ export function readEnv(bytes: Buffer, context: ReadContext): Iterable<ImportIte
     if (name === undefined) return 'it is not NAME=value';
     const rest = text.slice(start.length);
     const inQuotes = quotedValue.exec(rest)?.[1];
-    const problem = inQuotes === undefined && unquotedProblem(text, rest);
+    const problem = inQuotes === undefined && unquotedProblem(text, rest, line);
     if (problem) return problem;
     const value = inQuotes ?? rest;
     if (!context.isFormatNamed && (variable.test(value) || disputedEscape.test(value))) {
@@ -91,8 +91,10 @@ export function readEnv(bytes: Buffer, context: ReadContext): Iterable<ImportIte
   });
 }
 
-function unquotedProblem(statement: string, value: string): string | undefined {
-  if (/^["'`]/.test(value)) return 'its quote is not closed, or is followed by more text';
+/** @throws UnreadableInput after an unclosed quote, because the next lines may be the rest of a secret. */
+function unquotedProblem(statement: string, value: string, line: number): string | undefined {
+  if (/^["'`]/.test(value))
+    throw new UnreadableInput(`line ${line}: its quote is not closed, or is followed by more text`);
   if (!/^[^#]*[^#\s]#/.test(statement) && !/^#\S/.test(value)) return undefined;
   return 'its # may be a comment or part of the value (quote the value)';
 }

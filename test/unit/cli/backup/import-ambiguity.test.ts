@@ -1,9 +1,11 @@
 /** Input with one reading is imported. Input with several is refused whole, with a command for each. */
 import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
-import type { SourceOptions } from '../../../../src/cli/backup/import-source.ts';
+import { ImportReport } from '../../../../src/cli/backup/import-report.ts';
+import { ImportSource, type SourceOptions } from '../../../../src/cli/backup/import-source.ts';
 import { readImport } from '../../../support/cli/read-import.ts';
 import { temporaryFolder } from '../../../support/processes.ts';
 
@@ -348,6 +350,54 @@ describe('an import', () => {
     assert.deepEqual(
       entries.map(({ expireTimeMs }) => expireTimeMs),
       [undefined],
+    );
+  });
+
+  it('refuses the rest of a broken value as a record, even if the format is named', async () => {
+    for (const [name, text, options] of [
+      ['in', 'key|value|note\na|first\nsecond|n\n', { format: 'unquoted', delimiter: '|' }],
+      ['in', 'key\tvalue\tnote\na\tfirst\\\nsecond\tn\n', { format: 'escaped' }],
+      ['in.env', 'ok=1\npem="-----BEGIN\nAbCd=\n-----END\n', {}],
+      ['in', 'ok=1\npem="-----BEGIN\nAbCd=\n-----END\n', { format: 'env' }],
+    ] as const) {
+      const { values, code } = await read(name, text, options);
+      assert.deepEqual([values, code], [{}, 4], text);
+    }
+  });
+
+  it('keeps the carriage returns that MySQL does not escape', async () => {
+    const text = 'key\tvalue\tnote\na\tone\r\\ntwo\tn\n';
+    assert.deepEqual((await read('in', text, { format: 'escaped' })).values, { a: 'one\r\ntwo' });
+  });
+
+  it('offers to decode a single record of Consul or etcd', async () => {
+    for (const text of [
+      '{"key":"a","flags":0,"value":"MQ=="}',
+      '{"key":"YQ==","create_revision":2,"value":"MQ=="}',
+    ]) {
+      const { offered } = await read('in.json', text);
+      assert.deepEqual((await read('in.json', text, offered[0])).values, { a: '1' }, text);
+    }
+  });
+
+  it('refuses to overwrite with a versioned record before it yields an earlier one', async () => {
+    const versioned = {
+      key: 'b',
+      tombstone: false,
+      kind: 'text',
+      value: '2',
+      version: '01a2c93488ff0000-a',
+    };
+    const path = join(folder.path, 'mixed.jsonl');
+    writeFileSync(path, `${filler(record)}${JSON.stringify(versioned)}\n`);
+    const source = new ImportSource(
+      path,
+      { nowMs: 1, overwrite: true },
+      new ImportReport(() => {}),
+    );
+    await assert.rejects(
+      source.items()[Symbol.asyncIterator]().next(),
+      /--overwrite needs --as-new/,
     );
   });
 

@@ -207,7 +207,7 @@ describe('import formats', () => {
     ],
     ['A="1\n2"\n\nnonsense\n', /line 4 .* not NAME=value/, '.env'],
     ['PASSWORD=a#b\n', /line 1 .*quote the value/, '.env'],
-    ['A="open\nB=2\n', /line 1 .* quote is not closed/, '.env'],
+    ['A="open\nB=2\n', /line 1: its quote is not closed/, '.env'],
     ['{\n"a": 1\n"b": 2}', /line 3: invalid JSON/],
     ['[{"key":"a","value":1},\n{"key":', /line 2: truncated JSON/],
     ['{"key":"a","value":"\\ud800"}', /line 1 .* unpaired surrogate/, 'a.jsonl'],
