@@ -160,10 +160,7 @@ const ambiguous: readonly (readonly [string, string, ...(readonly [Options, Valu
   [
     'in',
     'key|value|saved\na|Welcome\nback|today\n',
-    [
-      { ...unquoted, delimiter: '|' },
-      { a: 'Welcome', back: 'today' },
-    ],
+    [{ format: 'csv' }, { a: 'Welcome', back: 'today' }],
   ],
   ['in', 'key,value\na,{\\"b\\":1}\n', [unquoted, { a: '{\\"b\\":1}' }]],
   ['in', 'key,value\na,"say \\"hi\\" now"\n', [unquoted, { a: '"say \\"hi\\" now"' }]],
