@@ -3,7 +3,6 @@ import {
   TransactRequest,
   type TransactStep as WireStep,
 } from '../../../generated/quorate/v1/key_value.ts';
-import { withOutcome } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
 import { drawId } from '../../runtime/random.ts';
@@ -91,10 +90,23 @@ export async function commit(context: TransactContext, steps: readonly Step[], t
     const sentAtMs = calls.clock.realtimeMs();
     const sent = await send(context, all, leftMs()).catch(QuorateError.from);
     if (!(sent instanceof Error)) return sent.applied ? applied(sent.versions.slice(0, -1)) : sent;
-    if (await hasApplied(context, sent, { key, sentAtMs, deadlineMs })) return applied([]);
+    if (await hasApplied(context, sent, { key, sentAtMs, deadlineMs })) {
+      await awaitStores(context, steps, deadlineMs);
+      return applied([]);
+    }
     await pause(calls, Math.min(jitteredBackoffMs(calls, tries), leftMs()), signal);
-    if (!sent.retryable || leftMs() <= 0) throw withOutcome(sent, false);
+    if (sent.retryable && leftMs() > 0) continue;
+    const message = `the transaction failed with ${sent.code}, and its cancelled receipt proves that it was not applied`;
+    throw new QuorateError(sent.code, { ...sent.details, mayHaveApplied: false }, message, sent);
   }
+}
+
+/** A receipt can be stored before the other records, which watches and snapshots would then lack. A get waits for them. */
+function awaitStores({ calls, signal }: TransactContext, steps: readonly Step[], endMs: number) {
+  const timeoutMs = endMs - calls.clock.monotonicMs();
+  const get = async ({ key }: Step) =>
+    calls.make(outgoingRequest('get', key, undefined, 'QUORUM', {}), timeoutMs, signal, () => true);
+  return Promise.allSettled(steps.filter(({ write }) => write).map(get));
 }
 
 /**

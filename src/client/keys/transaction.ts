@@ -48,6 +48,8 @@ export async function transaction<Result>(
       await pause(calls, Math.min(jitteredBackoffMs(calls, tries - 1), leftMs(rerunMs)), signal);
     const run = new Run(context, leftMs);
     const [ended] = await Promise.allSettled([run.execute(work)]);
+    // A run that has caught the failure of a read knows nothing of that key, so it cannot be validated.
+    if (run.failedRead !== undefined) throw run.failedRead;
     const steps = ended.status === 'fulfilled' ? ended.value.steps : run.steps(false);
     if (steps.length > 0 && !(await commit(context, steps, leftMs())).applied) continue;
     if (ended.status === 'rejected') throw ended.reason;
@@ -55,8 +57,15 @@ export async function transaction<Result>(
   }
 }
 
+/** Only an object counts, so that `keys.map(tx.get)` works. */
+function refuseOptions(method: string, [options]: readonly unknown[]): void {
+  if (options instanceof Object)
+    throw QuorateError.invalid('options', `tx.${method} has no options`);
+}
+
 /** One call of the callback. */
 class Run {
+  failedRead: unknown;
   readonly #context: TransactContext;
   readonly #leftMs: () => number;
   readonly #keys = new Map<string, KeyState>();
@@ -72,7 +81,10 @@ class Run {
     if (signal?.aborted) throw cancelled(signal);
     const tx = {
       ...this.#view(access()),
-      view: (view) => this.#view(access(Object(view))),
+      view: (view, ...options: unknown[]) => {
+        refuseOptions('view', options);
+        return this.#view(access(Object(view)));
+      },
     } as Transaction;
     const result = await untilAborted(Promise.try(work, tx), signal).finally(() => {
       this.#isOver = true;
@@ -114,7 +126,8 @@ class Run {
       return view.decode(value, state.key);
     };
     return {
-      get: (key) => {
+      get: (key, ...options: unknown[]) => {
+        refuseOptions('get', options);
         const value = get(key);
         // The callback may return before it has awaited every read that it started.
         value.catch(() => undefined);
@@ -127,8 +140,7 @@ class Run {
         writes.push({ ...options, value: view.encode(value, (writes.at(-1) ?? read)?.value) });
       },
       delete: (key, ...options: unknown[]) => {
-        if (options[0] instanceof Object)
-          throw QuorateError.invalid('options', 'tx.delete has no options');
+        refuseOptions('delete', options);
         stateOf(key).writes.push({ value: undefined });
       },
     };
@@ -138,7 +150,10 @@ class Run {
     const { calls, signal } = this.#context;
     const request = outgoingRequest('get', state.key, undefined, 'QUORUM', {});
     state.reading ??= calls.make(request, this.#leftMs(), signal, (response) => response.entry());
-    state.read = await state.reading;
+    state.read = await state.reading.catch((error: unknown) => {
+      this.failedRead ??= error;
+      throw error;
+    });
     return state.read;
   }
 
