@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { compareBytes, encodeText } from '../../../src/base/bytes.ts';
+import { reservedKeys } from '../../../src/model/decision-key.ts';
+import type { KeyRange } from '../../../src/model/key-range.ts';
 import { everything } from '../../../src/model/key-range.ts';
 import { murmur3 } from '../../../src/model/murmur3.ts';
 import {
@@ -82,20 +84,28 @@ describe('the byte-ordered partitioner', () => {
     }
   });
 
-  it('skips the key ranges of other tokens, but includes numeric keys', () => {
+  it('skips the key ranges of other tokens, but includes numeric keys and decisions', () => {
     const starts = (tokens: readonly number[], from: string) => {
       const range = { start: encodeText(from), end: undefined };
       const parts = partsOf(byteOrderedPartitioner, tokens, range);
-      return parts.map(({ start }) => Buffer.from(start).toString());
+      return parts.map(({ start }) => Buffer.from(start).toString('latin1'));
     };
-    assert.deepEqual(starts([0x75], 'b'), ['u']);
-    assert.deepEqual(starts([0x75], '1'), ['117', 'u']);
-    assert.deepEqual(starts([0x75, 0x76], 'b'), ['u']);
-    assert.deepEqual(starts([0x75], 'v'), []);
+    const decisions = '\xffquorate/decision/u';
+    assert.deepEqual(starts([0x75], 'b'), ['u', decisions]);
+    assert.deepEqual(starts([0x75], '1'), ['117', 'u', decisions]);
+    assert.deepEqual(starts([0x75, 0x76], 'b'), ['u', decisions]);
+    assert.deepEqual(starts([0x75], 'v'), [decisions]);
     assert.deepEqual(
       tokensIn(byteOrderedPartitioner, { start: encodeText('7'), end: encodeText('70') }),
       [7, 0x37],
     );
+  });
+
+  it('needs the tokens of decisions only for a range that has no other keys', () => {
+    const tokensOf = (range: KeyRange) => tokensIn(byteOrderedPartitioner, range);
+    assert.deepEqual(tokensOf({ start: Uint8Array.of(254), end: undefined }), [254, 255]);
+    assert.deepEqual(tokensOf({ start: reservedKeys.start, end: undefined }), [255]);
+    assert.equal(tokensOf(reservedKeys).length, 256);
   });
 });
 
