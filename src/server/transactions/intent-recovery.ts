@@ -18,7 +18,7 @@ import { requestLifeMsMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { reached } from '../../base/rare-paths.ts';
 import { Semaphore } from '../../base/semaphore.ts';
-import { isDecisionKey, reservedKeys } from '../../model/decision-key.ts';
+import { abortsMax, isDecisionKey, reservedKeys } from '../../model/decision-key.ts';
 import { isTombstone } from '../../model/record-layout.ts';
 import { compareVersions, isThresholdVersion, type Version } from '../../model/version.ts';
 import type { Value } from '../../model/versioned-value.ts';
@@ -133,7 +133,7 @@ export class IntentRecovery {
         decision,
         intents,
         seenAtMs: nowMs,
-        nextTryMs: nowMs + overdueMs,
+        nextTryMs: nowMs + overdueMs * 2 ** Math.min(decision.key.at(-1) ?? 0, abortsMax),
       };
       pending.intents = intents;
       this.#pending.set(name, pending);

@@ -22,7 +22,7 @@ import { rethrowIfBug } from '../../base/assert.ts';
 import { capacityOf } from '../../base/capacity-limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { reached } from '../../base/rare-paths.ts';
-import { decisionKeyOf } from '../../model/decision-key.ts';
+import { abortsMax, decisionKeyOf } from '../../model/decision-key.ts';
 import type { StepWrite, TransactionResult, TransactionStep } from '../../model/transaction.ts';
 import { laterClock } from '../../model/version.ts';
 import {
@@ -100,8 +100,11 @@ export class Transaction {
   readonly #sent = new Map<Intent, Set<string>>();
   /** The keys for which a replica has reported a Paxos proposal. */
   readonly #proposed = new Set<Uint8Array>();
+  /** By key, the last replica that had something newer than the base. The next read must include it. */
+  readonly #ahead = new Map<Uint8Array, string>();
   #attempts = 0;
-  #hasConflicted = false;
+  /** How many attempts recovery has aborted. */
+  #aborts = 0;
   #mayHaveApplied = false;
 
   constructor(
@@ -156,9 +159,8 @@ export class Transaction {
       return undefined;
     const requestId = drawId(random);
     const written = steps.find(({ write }) => write !== undefined);
-    const decisionKey =
-      written &&
-      decisionKeyOf(ring.current.partitioner.tokenOf(written.key), Buffer.from(requestId, 'hex'));
+    const id = Buffer.from(requestId, 'hex').fill(Math.min(this.#aborts, abortsMax), 15);
+    const decisionKey = written && decisionKeyOf(ring.current.partitioner.tokenOf(written.key), id);
     const read = await this.#read(decisionKey);
     if ('isApplied' in read) return read;
     const { bases, decision } = read;
@@ -204,7 +206,8 @@ export class Transaction {
     const atMs = trustedTimeMs(this.#context);
     let unmet: { readonly index: number; readonly base: Base } | undefined;
     const readBase = async (step: TransactionStep, index: number): Promise<Base> => {
-      const { record: base } = await this.#host.get({ ...call, key: step.key });
+      const { key } = step;
+      const { record: base } = await this.#host.get({ ...call, key, asked: this.#ahead.get(key) });
       const isFirst = index < (unmet?.index ?? Number.POSITIVE_INFINITY);
       if (isFirst && evaluateStep(step, base, atMs) !== 'met') unmet = { index, base };
       return abridged(base).record;
@@ -268,7 +271,7 @@ export class Transaction {
           this.#sent.getOrInsertComputed(request.intent, () => new Set()).add(node);
         replicas.clientOf(node).send(request, this.#deadlineMs, (reply) => {
           if (tally.outcome() !== 'pending') return;
-          this.#noteRefusal(request.key, reply);
+          this.#noteRefusal(request.key, node, reply);
           tally.add(index, node, reply);
           if (tally.outcome() !== 'pending') resolve(tally.outcome() === 'reached');
           else if (tally.isSplit(index)) limitSplit(index);
@@ -281,9 +284,9 @@ export class Transaction {
     });
   }
 
-  #noteRefusal(key: Uint8Array, reply: ReplicaReply): void {
+  #noteRefusal(key: Uint8Array, node: string, reply: ReplicaReply): void {
     if (isPostponed(reply)) this.#proposed.add(key);
-    this.#hasConflicted ||= reply.outcome === 'refused' && reply.reason === 'superseded';
+    if (reply.outcome === 'refused' && reply.reason === 'superseded') this.#ahead.set(key, node);
   }
 
   /** @throws QuorateError if too few replicas can take part. */
@@ -315,7 +318,7 @@ export class Transaction {
     });
     if (!result.isApplied) {
       reached('transaction: recovery aborts a running attempt');
-      this.#hasConflicted = true;
+      this.#aborts++;
       return false;
     }
     this.#mayHaveApplied = true;
@@ -369,7 +372,7 @@ export class Transaction {
   #leftMs(): number {
     const leftMs = this.#deadlineMs - this.#context.clock.monotonicMs();
     if (leftMs > 0) return leftMs;
-    const isContended = this.#hasConflicted && !this.#mayHaveApplied;
+    const isContended = this.#ahead.size + this.#aborts > 0 && !this.#mayHaveApplied;
     throw new QuorateError('WRITE_TIMEOUT', {}, isContended ? conflictMessage : undefined);
   }
 

@@ -259,7 +259,7 @@ const isolationMutants = foundBy('isolation', [
   [
     'places an intent over a Paxos proposal',
     'completes a proposal that a majority has accepted',
-    edit(replica, 'storage.proposalOf(key) !== undefined', 'false'),
+    edit(replica, 'compareVersions(storage.proposalOf(key)?.record.version, base) > 0', 'false'),
   ],
   [
     'leaves the proposal that refuses its intents to Paxos repair',
@@ -606,6 +606,33 @@ export const transactionRuleMutants: readonly ScenarioMutant[] = [
       'retries a transaction on a skewed clock until its deadline',
       'is refused with CLOCK_SKEW',
       edit(coordinator, 'requireTrustedClock(this.#context,', 'Boolean(this.#context,'),
+    ],
+  ]),
+  ...foundBy('progress', [
+    [
+      'lets a bootstrapping replica refuse intents for GC',
+      'while its token bootstraps',
+      edit(replica, '!bootstrap.isBootstrapped(token)', 'false'),
+    ],
+    [
+      'aborts every attempt of a slow transaction equally soon',
+      'through a distant coordinator',
+      edit(coordinator, 'Math.min(this.#aborts, abortsMax)', '0'),
+    ],
+    [
+      'never reads the replica that refuses its intent',
+      'alone has a failed put',
+      edit(coordinator, 'this.#ahead.get(key)', 'undefined'),
+    ],
+    [
+      'makes a list wait for intents beyond its page',
+      'ends before the key',
+      edit(replica, 'isWithin(key, covered)', 'true'),
+    ],
+    [
+      'sends the value to every waiting get at once',
+      'do not all copy the value',
+      edit(replica, 'waitingValuesMax = 8', 'waitingValuesMax = Infinity'),
     ],
   ]),
   ...recoveryMutants,
