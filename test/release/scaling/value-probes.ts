@@ -84,6 +84,14 @@ const clientCalls = [
       assert.equal(JSON.stringify(await client.get(prefix)), JSON.stringify(document));
     });
   }),
+  clientProbe('transact, transaction (JSON)', large, async ({ client, prefix, size }) => {
+    const document = documentOf(size);
+    await repeat(2, async () => {
+      assert.ok((await client.transact([{ key: prefix, put: document }])).applied);
+      const read = await client.transaction((tx) => tx.get(prefix));
+      assert.equal(JSON.stringify(read), JSON.stringify(document));
+    });
+  }),
   clientProbe('update (beside a long number)', { ...large, prepare: storeLong }, async (scope) => {
     const { client, prefix } = scope;
     await repeat(2, async (round) => {
