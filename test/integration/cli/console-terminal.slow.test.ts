@@ -141,7 +141,7 @@ describe('the console on a terminal', { skip }, () => {
 
   it('keeps two pasted commands apart, and shows that they wait', async () => {
     const terminal = await openConsole();
-    await terminal.press(bracketed('put first a\n'), '... ');
+    await terminal.press(`put zeroth ${bracketed('z\nput first a\n')}`, '... ');
     await terminal.press(`${bracketed('put second b\n')}\rget user:12\r`, 'value 12');
     assert.deepEqual(await storedAt('first'), { kind: 'text', text: 'a' });
     assert.deepEqual(await storedAt('second'), { kind: 'text', text: 'b' });
