@@ -74,7 +74,10 @@ export function readEnv(bytes: Buffer, context: ReadContext): Iterable<ImportIte
   const statement = new RegExp(`${envName.source}${quoted}|^[ \t]*[^#\r\n \t].*`, 'gm');
   return readStatements(bytes, statement, (text, line) => {
     const [start = '', name] = envName.exec(text) ?? [];
-    if (name === undefined) return 'it is not NAME=value';
+    if (name === undefined) {
+      const [open = ''] = /(?<=[=:]\s*)(["'`])(?!.*\1).*/.exec(text) ?? [];
+      return unquotedProblem('', open, line) ?? 'it is not NAME=value';
+    }
     const rest = text.slice(start.length);
     const inQuotes = quotedValue.exec(rest)?.[1];
     const problem = inQuotes === undefined && unquotedProblem(text, rest, line);

@@ -29,6 +29,7 @@ const unambiguous: readonly (readonly [name: string, text: string, values: Value
   ['in', 'Settings, March 2027\nkey;value\na;1\n', { a: '1' }],
   ['in', 'key, value,ttl\na, 1,1h\n', { a: '1' }],
   ['in', 'key,value,ttl,plan\na,1,1h,30 days\n', { a: '1' }],
+  ['in', '[2027-01-09] settings\nkey,value\na,1\n', { a: '1' }],
   ['in', 'id,key,value\n1,a,2\n', { a: '2' }],
   ['in', 'key,value\na,1\nb,"id;name;value"\n', { a: '1', b: 'id;name;value' }],
   ['in', 'key,value\na, 1\nb,2,\n', { a: ' 1', b: '2' }],
@@ -162,6 +163,7 @@ const ambiguous: readonly (readonly [string, string, ...(readonly [Options, Valu
     'key|value|saved\na|Welcome\nback|today\n',
     [{ format: 'csv' }, { a: 'Welcome', back: 'today' }],
   ],
+  ['in', 'key\tvalue\n a\t1\n', [{ format: 'escaped' }, { ' a': '1' }]],
   ['in', 'key,value\na,{\\"b\\":1}\n', [unquoted, { a: '{\\"b\\":1}' }]],
   ['in', 'key,value\na,"say \\"hi\\" now"\n', [unquoted, { a: '"say \\"hi\\" now"' }]],
   ['in', 'key,value\na,5" disk\n', [unquoted, { a: '5" disk' }]],
@@ -354,11 +356,12 @@ describe('an import', () => {
     for (const [name, text, options] of [
       ['in', 'key|value|note\na|first\nsecond|n\n', { format: 'unquoted', delimiter: '|' }],
       ['in', 'key\tvalue\tnote\na\tfirst\\\nsecond\tn\n', { format: 'escaped' }],
+      ['in.env', 'ok=1\ndeclare -x pem="-----BEGIN\nAbCd=\n-----END"\n', {}],
       ['in.env', 'ok=1\npem="-----BEGIN\nAbCd=\n-----END\n', {}],
       ['in', 'ok=1\npem="-----BEGIN\nAbCd=\n-----END\n', { format: 'env' }],
     ] as const) {
-      const { values, code } = await read(name, text, options);
-      assert.deepEqual([values, code], [{}, 4], text);
+      const { values, code, offered } = await read(name, text, options);
+      assert.deepEqual([values, code, offered], [{}, 4, []], text);
     }
   });
 
