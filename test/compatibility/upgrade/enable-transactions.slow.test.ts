@@ -21,7 +21,11 @@ it('refuses transactions on the data of 2.0.0 until an operator confirms enablin
   const enable = 'ring enable-transactions';
 
   await expect(transact, 4, /UNIMPLEMENTED: .*run quorate ring enable-transactions/);
-  await expect('ring status', 0, /^epoch 1: no change is under way\n.*transactions are not enabled/);
+  await expect(
+    'ring status',
+    0,
+    /^epoch 1: no change is under way\n.*transactions are not enabled/,
+  );
   await expect(enable, 0, /cannot be undone.*\n.*enable-transactions --commit no-rollback\n$/);
   await expect(`${enable} --commit yes`, 4, /has the ID no-rollback/);
   await expect(`${enable} --commit no-rollback --without replica3`, 4, /needs every node/);
