@@ -13,7 +13,6 @@ import { SystemRandom } from '../runtime/system-random.ts';
 import { nodeRing } from '../server/node/node-ring.ts';
 import { keyFromWire, spellingToWire } from '../wire/key-proto.ts';
 import { ClusterNetwork } from './cluster-network.ts';
-import { steadyWallClock } from './steady-wall-clock.ts';
 import {
   type CheckedOptions,
   checkOptions,
@@ -319,4 +318,19 @@ export class TestCluster implements AsyncDisposable {
 async function allSettled(promises: readonly Promise<void>[]): Promise<void> {
   await Promise.allSettled(promises);
   await Promise.all(promises);
+}
+
+/**
+ * Returns a wall clock for the nodes of a test cluster. It follows `Date` forward, but keeps running
+ * when fake timers stop `Date` or set it back, which nodes would treat as a clock fault.
+ */
+function steadyWallClock(clock: Clock): () => number {
+  /** The wall time at which the monotonic clock read zero. */
+  let originMs = Number.NEGATIVE_INFINITY;
+  return () => {
+    const realtimeMs = clock.realtimeMs();
+    const monotonicMs = clock.monotonicMs();
+    originMs = Math.max(originMs, realtimeMs - monotonicMs);
+    return Math.round(originMs + monotonicMs);
+  };
 }

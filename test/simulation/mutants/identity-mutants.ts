@@ -35,7 +35,7 @@ export const identityScenarioMutants: readonly ScenarioMutant[] = [
     name: 'keeps refusing old copies whose loss the operator has accepted',
     edits: [
       {
-        file: 'src/server/node/superseded-directory.js',
+        file: 'src/server/node/open-node-storage.js',
         find: '[distantMark(marks.at(-1) ?? 0n, random.uint64())]',
         replace: 'marks',
       },
