@@ -74,10 +74,7 @@ export function readEnv(bytes: Buffer, context: ReadContext): Iterable<ImportIte
   const statement = new RegExp(`${envName.source}${quoted}|^[ \t]*[^#\r\n \t].*`, 'gm');
   return readStatements(bytes, statement, (text, line) => {
     const [start = '', name] = envName.exec(text) ?? [];
-    if (name === undefined) {
-      const [open = ''] = /(?<=[=:]\s*)(["'`])(?!.*\1).*/.exec(text) ?? [];
-      return unquotedProblem('', open, line) ?? 'it is not NAME=value';
-    }
+    if (name === undefined) return otherLineProblem(text, line);
     const rest = text.slice(start.length);
     const inQuotes = quotedValue.exec(rest)?.[1];
     const problem = inQuotes === undefined && unquotedProblem(text, rest, line);
@@ -100,6 +97,12 @@ function unquotedProblem(statement: string, value: string, line: number): string
     throw new UnreadableInput(`line ${line}: its quote is not closed, or is followed by more text`);
   if (!/^[^#]*[^#\s]#/.test(statement) && !/^#\S/.test(value)) return undefined;
   return 'its # may be a comment or part of the value (quote the value)';
+}
+
+/** Such a line may open a quote too, as in `declare -x pem="`. */
+function otherLineProblem(statement: string, line: number): string {
+  const [open = ''] = /(?<=[=:] ?)(["'`])(?!.*?\1)/.exec(statement) ?? [];
+  return unquotedProblem('', open, line) ?? 'it is not NAME=value';
 }
 
 function unquoteAsPython(quoted: string): string {
