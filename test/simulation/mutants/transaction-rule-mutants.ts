@@ -159,7 +159,7 @@ const recoveryMutants = foundBy('recovery', [
   [
     'does not say that an intent has blocked a request',
     'with an error that names the cause',
-    edit(replica, `refused('blocked')`, `refused('not-now')`),
+    edit(replica, `: refused('blocked')`, `: refused('not-now')`),
   ],
   [
     'does not report blocked keys',
@@ -249,7 +249,7 @@ const isolationMutants = foundBy('isolation', [
   [
     'builds a transaction on a base that it has not written back',
     'writes back a failed put that it has checked',
-    edit(coordinator, '{ ...call, key: step.key }', `{ ...call, level: 'ONE', key: step.key }`),
+    edit(coordinator, '{ ...call, key, asked', `{ ...call, level: 'ONE', key, asked`),
   ],
   [
     'places an intent over a version above its base',
