@@ -6,12 +6,14 @@ import { createInterface } from 'node:readline';
 import { exportLines } from '../../src/cli/backup/formats/export-format.ts';
 import { entryFromFields, type Fields } from '../../src/cli/framework/entry-line.ts';
 import { exitCodes } from '../../src/cli/framework/exit-code.ts';
+import { QuorateClient } from '../../src/client/index.ts';
 import { clockAtMs, formatVersion } from '../../src/model/version.ts';
 import { keyFromWire, spellingToWire } from '../../src/wire/key-proto.ts';
 import type { Call } from '../simulation/checkers/history.ts';
-import { runCli } from '../support/processes.ts';
+import { runCli, startCluster } from '../support/processes.ts';
 import { serverFlags } from '../support/security/cluster-certificates.ts';
 import { AcknowledgedWrites, type KeyState, omissionsIn } from './acknowledged-writes.ts';
+import { type Bank, type Books, bankPrefix, listBooks } from './bank.ts';
 import type { NemesisCluster } from './nemesis-cluster.ts';
 import { TransientFailure } from './outages.ts';
 import type { RecordPhase } from './report.ts';
@@ -29,6 +31,9 @@ export class BackupOperator {
   readonly #acknowledged: AcknowledgedWrites;
   /** The keys of completed imports. Each key is its own value. */
   readonly #imported: string[] = [];
+  readonly #bank: Bank;
+  /** The latest export, and the number of transfers that were acknowledged before it. */
+  #lastExport: { readonly file: string; readonly committed: number } | undefined;
   #files = 0;
 
   /** @param histories the growing lists of client calls, whose writes an export must cover. */
@@ -36,7 +41,9 @@ export class BackupOperator {
     cluster: NemesisCluster,
     phase: RecordPhase,
     histories: readonly (readonly Call[])[],
+    bank: Bank,
   ) {
+    this.#bank = bank;
     this.#cluster = cluster;
     this.#phase = phase;
     this.#acknowledged = new AcknowledgedWrites(histories);
@@ -59,6 +66,23 @@ export class BackupOperator {
       if (text !== key) lost.push(`the imported key ${key} holds ${text}`);
     }
     return lost;
+  }
+
+  /** Imports the latest export, if there is one, into a new cluster, and checks the bank there. */
+  async restoreLastExport(): Promise<void> {
+    if (this.#lastExport === undefined) return;
+    const { file, committed } = this.#lastExport;
+    const successor = await startCluster({ nodes: 1 });
+    try {
+      const address = successor.address('replica0');
+      const { code, stderr } = await runCli(['import', file, '--server', address]);
+      assert.equal(code, exitCodes.ok, `the export cannot be restored: ${stderr}`);
+      await using client = await QuorateClient.connect(`quorate://${address}`);
+      this.#bank.check('the restored cluster', await listBooks(client), committed);
+      this.#bank.counts.restores++;
+    } finally {
+      await successor.stop();
+    }
   }
 
   /** Imports what another cluster would export just after writing some new keys. */
@@ -93,6 +117,7 @@ export class BackupOperator {
     const file = this.#newPath('export');
     const acknowledged = this.#acknowledged.now();
     const imported = [...this.#imported];
+    const { committed } = this.#bank.counts;
     await this.#run(['export', file, '--discard-partial']);
     const verified = await runCli(['import', file, '--verify']);
     assert.equal(verified.code, exitCodes.ok, `the export is invalid: ${verified.stderr}`);
@@ -104,7 +129,10 @@ export class BackupOperator {
     ];
     const shown = omissions.slice(0, omissionsShown).join('; ');
     assert.ok(omissions.length === 0, `the export omits ${omissions.length} writes: ${shown}`);
-    await rm(file);
+    this.#bank.check('an export', booksIn(exported), committed);
+    this.#bank.counts.exports++;
+    if (this.#lastExport) await rm(this.#lastExport.file);
+    this.#lastExport = { file, committed };
   }
 
   async #snapshot(): Promise<void> {
@@ -136,6 +164,13 @@ export class BackupOperator {
   #newPath(kind: string): string {
     return join(this.#cluster.nodes.folder.path, `${kind}-${++this.#files}`);
   }
+}
+
+function booksIn(exported: ReadonlyMap<string, KeyState>): Books {
+  const entries = exported
+    .entries()
+    .map(([hex, { text = '' }]) => [Buffer.from(hex, 'hex').toString(), text] as const);
+  return new Map(entries.filter(([key]) => key.startsWith(bankPrefix)));
 }
 
 /** The records of an export, by key in hex. Streaming keeps the load in this process on time. */

@@ -28,8 +28,9 @@ const help = `npm run nemesis -- [options]: real nodes, real faults, and a check
   --json         the report as JSON on stdout
 
 It ends with 1 if a promise was broken, a call was lost while only operators were at work, or less than 99.9 %
-of the calls at QUORUM succeeded while a node was faulty. It also ends with 1 if a procedure failed or if, in a
-run of at least ${everyProcedureMinutes} minutes, a procedure never completed or a fault never took effect.
+of the calls at QUORUM succeeded while a node was faulty. It also ends with 1 if a procedure failed, if no
+more than half of the bank's transfers committed or if, in a run of at least ${everyProcedureMinutes} minutes,
+a procedure never completed or a fault never took effect.
 `;
 
 disableFastApiCalls();

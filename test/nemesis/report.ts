@@ -1,4 +1,5 @@
 import { formatTable } from '../../src/cli/framework/table.ts';
+import type { BankCounts } from './bank.ts';
 import { type CallerCounts, formatCallerCounts, unreachedOperationsIn } from './caller-counts.ts';
 import type { TimedCall } from './load.ts';
 
@@ -52,6 +53,7 @@ export interface Report {
   readonly callers: CallerCounts;
   /** Races to create a key in which at least two nodes gave a definite answer. */
   readonly races: number;
+  readonly bank: BankCounts;
   /** Calls at QUORUM by kind of phase; `healthy` covers the rest of the time. */
   readonly rows: Readonly<Record<string, Row>>;
   /** Calls at QUORUM during a fault, including those in flight when it started. */
@@ -161,6 +163,7 @@ export function problemsOf(report: Report, targets: Targets): readonly string[] 
   }
   problems.push(...unreachedOperationsIn(report.callers).map((name) => `no ${name} succeeded`));
   say(report.races === 0, 'no race to create a key was answered by two nodes');
+  problems.push(...bankProblemsOf(report.bank));
   say(unread.length > 0, `${unread.length} keys cannot be read at the end`);
   say(owed.length > 0, `${owed.length} nodes are owed something at the end`);
   say(
@@ -168,6 +171,15 @@ export function problemsOf(report: Report, targets: Targets): readonly string[] 
     `${differing.length} keys are not the same on exactly their replicas at the end`,
   );
   return problems;
+}
+
+/** A bank in which few transactions succeed proves little. */
+export function bankProblemsOf({ committed, failed, uncertain, audits }: BankCounts): string[] {
+  const transfers = committed + failed + uncertain;
+  return [
+    ...(committed > transfers / 2 ? [] : [`only ${committed} of ${transfers} transfers committed`]),
+    ...(audits > 0 ? [] : ['no transaction read all accounts']),
+  ];
 }
 
 /** Formats the report for the terminal. */
@@ -202,6 +214,7 @@ export function formatReport(report: Report): string {
     formatCallerCounts(report.callers),
     `faults that took effect: ${countsOf(faults)}`,
     `procedures completed: ${countsOf(report.procedures)}`,
+    `bank: ${countsOf({ ...report.bank })}`,
     `races to create a key ${report.races}, failed procedures ${report.procedureFailures.length}`,
     `violations ${violations.length}, owed at the end ${owed.length}, keys that differ ${differing.length}`,
     ...Object.entries(report.losses)

@@ -1,8 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { QuorateClient } from '../../src/client/index.ts';
 import { problemsOf } from '../simulation/checkers/check-history.ts';
 import type { Call } from '../simulation/checkers/history.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 import { BackupOperator } from './backup-operator.ts';
+import { Bank, listBooks } from './bank.ts';
 import type { Caller } from './caller.ts';
 import { callerCountsOf } from './caller-counts.ts';
 import { Coordinators } from './coordinators.ts';
@@ -61,6 +63,11 @@ const typedClients = 4;
 /** Hints are replayed when their target returns; dirty tokens may need several repair rounds. */
 const settledMsMax = 60_000;
 const callsPerRace = 100;
+const callsPerTransfer = 50;
+/** More transfers would leave no time in which a transaction can read all accounts. */
+const transferRateMax = 10;
+/** A transfer may have to wait for the recovery of another, and keeps half of its time for its receipt. */
+const transferTimeoutMs = 8_000;
 /** The rate of the outcome load, relative to the steady load. */
 const outcomeShare = 1 / 8;
 const outcomeRateMin = 12;
@@ -71,7 +78,13 @@ const noProcedures: ProceduresOptions = { kinds: [], restMs: [0, 0], roundsMin: 
 export async function runNemesis(options: NemesisOptions): Promise<Report> {
   const cluster = await NemesisCluster.start(options);
   try {
-    return await new NemesisRun(cluster, await callerOf(cluster, options), options).run();
+    const { nodes, names } = cluster;
+    await using bankClient = await QuorateClient.connect(
+      `quorate://${names.map((name) => nodes.address(name))}`,
+      { ...nodes.credentials, timeoutMs: transferTimeoutMs, connectTimeoutMs: 30_000 },
+    );
+    const caller = await callerOf(cluster, options);
+    return await new NemesisRun(cluster, caller, bankClient, options).run();
   } finally {
     await cluster.stop();
   }
@@ -103,6 +116,8 @@ class NemesisRun {
   readonly #load: Load;
   readonly #outcomes: OutcomeLoad;
   readonly #races: CreationRaces;
+  readonly #bankClient: QuorateClient;
+  readonly #bank: Bank;
   readonly #ring: RingOperator;
   readonly #backups: BackupOperator;
   readonly #procedures: Procedures;
@@ -111,7 +126,12 @@ class NemesisRun {
   readonly #faults: Record<string, number>;
   readonly #startMs = performance.now();
 
-  constructor(cluster: NemesisCluster, caller: Caller, options: NemesisOptions) {
+  constructor(
+    cluster: NemesisCluster,
+    caller: Caller,
+    bankClient: QuorateClient,
+    options: NemesisOptions,
+  ) {
     this.#cluster = cluster;
     this.#options = options;
     this.#random = new SeededRandom(options.seed);
@@ -130,11 +150,18 @@ class NemesisRun {
       rate: rate / callsPerRace,
       timeoutMs,
     });
+    this.#bankClient = bankClient;
+    this.#bank = new Bank(bankClient, new SeededRandom(options.seed + 6));
     // Procedures draw from their own sequence, so that they do not change the order of the faults.
     const random = new SeededRandom(options.seed + 4);
     const phase = this.#phase.bind(this);
     this.#ring = new RingOperator(cluster, random, phase);
-    this.#backups = new BackupOperator(cluster, phase, [this.#load.calls, this.#races.calls]);
+    this.#backups = new BackupOperator(
+      cluster,
+      phase,
+      [this.#load.calls, this.#races.calls],
+      this.#bank,
+    );
     const log = this.#log.bind(this);
     this.#procedures = new Procedures(
       { cluster, random, phase, log, ring: this.#ring, backups: this.#backups },
@@ -145,10 +172,12 @@ class NemesisRun {
   async run(): Promise<Report> {
     try {
       if (this.#hasUnreadKeys) await writeUnreadKeys(this.#cluster);
+      await this.#bank.openAccounts();
       await this.#outcomes.start();
       this.#load.start();
       await this.#phase('warm-up', 'start', () => sleep(this.#options.warmUpMs));
       this.#races.start();
+      this.#bank.start(Math.min(this.#options.rate / callsPerTransfer, transferRateMax));
       if (this.#options.rolling) await this.#restartInTurn();
       await this.#changeRing();
       this.#cluster.outages.areExpected = true;
@@ -171,7 +200,8 @@ class NemesisRun {
   }
 
   async #stopLoads(): Promise<void> {
-    await Promise.all([this.#load.stop(), this.#outcomes.stop(), this.#races.stop()]);
+    const loads = [this.#load, this.#outcomes, this.#races, this.#bank];
+    await Promise.all(loads.map((load) => load.stop()));
   }
 
   async #restartInTurn(): Promise<void> {
@@ -212,6 +242,7 @@ class NemesisRun {
   }
 
   async #suffer(fault: Fault): Promise<void> {
+    await this.#bank.startBurst();
     await fault.begin();
     if (fault.hasMissed) this.#log(`the ${fault.kind} did not take effect`);
     else this.#faults[fault.kind] = (this.#faults[fault.kind] ?? 0) + 1;
@@ -245,6 +276,9 @@ class NemesisRun {
     for (const load of [this.#load, this.#outcomes, this.#races])
       unread.push(...(await load.readAll()));
     const lostImports = await this.#backups.lostImports();
+    const bank = this.#bank;
+    bank.check('the cluster', await listBooks(this.#bankClient), bank.counts.committed);
+    await this.#backups.restoreLastExport();
     const differing = await untilEmpty(() => this.#cluster.differences());
     const faults = { ...this.#faults };
     for (const { kind, cause } of this.#phases) {
@@ -261,6 +295,7 @@ class NemesisRun {
       procedureFailures: this.#procedures.failures,
       callers: callerCountsOf(this.#outcomes.calls),
       races: this.#races.contested,
+      bank: bank.counts,
       ...rowsOf(calls, this.#phases),
       owed,
       differing,
@@ -270,6 +305,7 @@ class NemesisRun {
         ...violationsIn(this.#load.history),
         ...problemsOf(this.#races.calls),
         ...lostImports,
+        ...bank.violations,
       ],
     };
   }

@@ -5,7 +5,7 @@ import { calibrate } from '../../nemesis/calibrate.ts';
 import { unreachedOperationsIn } from '../../nemesis/caller-counts.ts';
 import { faultKinds } from '../../nemesis/faults.ts';
 import { allProcedures } from '../../nemesis/procedures.ts';
-import { formatReport, type Report } from '../../nemesis/report.ts';
+import { bankProblemsOf, formatReport, type Report } from '../../nemesis/report.ts';
 import { allRingSteps } from '../../nemesis/ring-operator.ts';
 import { type NemesisOptions, runNemesis } from '../../nemesis/run-nemesis.ts';
 import { isLong, skipUnlessLong } from '../../support/long-suite.ts';
@@ -33,6 +33,7 @@ function checkGuarantees(report: Report, t: TestContext): void {
   for (const line of formatReport(report).trim().split('\n')) t.diagnostic(line);
   assert.deepEqual(report.violations, []);
   assert.deepEqual(report.procedureFailures, []);
+  assert.deepEqual(bankProblemsOf(report.bank), []);
   assert.ok(report.races > 0, 'nodes raced to create keys');
   assert.deepEqual([report.unread, report.owed, report.differing], [[], [], []]);
 }
@@ -64,6 +65,7 @@ describe('real nodes and real faults, one node at a time', () => {
     const report = await runNemesis({ ...options, rate });
     check(report, t);
     assert.ok(Object.values(report.procedures).every((count) => count > 0));
+    assert.equal(report.bank.restores, 1);
     assert.ok(report.whileFaulty.successPercent >= successPercentMin, 'enough calls succeed');
   });
 
@@ -117,5 +119,6 @@ describe('real nodes and real faults, one node at a time', () => {
     t.diagnostic(`${violations.length} violations, such as: ${violations.at(-1)}`);
     assert.ok(violations.some((violation) => violation.includes('not linearizable')));
     assert.ok(violations.some((violation) => violation.includes(' after ')));
+    assert.ok(violations.some((violation) => violation.includes('its records say')));
   });
 });
