@@ -4,16 +4,18 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type QuorateClient, QuorateError } from '../../../src/client/index.ts';
 import { until } from '../../support/processes.ts';
 
-/** Writes one key, which no other workload uses. It ends at its first failed call. */
+/** Writes one key, or keys that start with it, which no other workload uses. It ends at its first failed call. */
 type Workload = (client: QuorateClient, key: string, signal: AbortSignal) => Promise<void>;
 
 /** Values of this size bypass the journal. */
 const largeBytes = 150_000;
 
 export class WriteLedger {
-  readonly acknowledged = { put: 0, delete: 0, cas: 0, increment: 0 };
+  readonly acknowledged = { put: 0, delete: 0, cas: 0, increment: 0, transaction: 0 };
   /** Each key's last acknowledged value, followed by that of a write with an unknown outcome. */
   readonly #allowed = new Map<string, readonly (string | undefined)[]>();
+  /** Keys that only transactions write, always with the same value. */
+  readonly #groups: (readonly string[])[] = [];
   #sequence = 0;
 
   /** Waits until every kind of write succeeds, and keeps writing while `action` runs. Closes the client. */
@@ -28,6 +30,7 @@ export class WriteLedger {
       this.#swap,
       this.#count,
       this.#count,
+      ...Array<Workload>(4).fill(this.#transact),
     ];
     const callers = workloads.map(async (workload) => {
       while (!signal.aborted) {
@@ -40,7 +43,8 @@ export class WriteLedger {
     try {
       const hasGrown = (count: number, index: number) => count > (before[index] ?? 0) + 10;
       await until(
-        'every kind of write succeeds',
+        () =>
+          `every kind of write succeeds: ${before} grew to ${JSON.stringify(this.acknowledged)}`,
         () => Object.values(this.acknowledged).every(hasGrown),
         40_000,
       );
@@ -51,7 +55,7 @@ export class WriteLedger {
     }
   }
 
-  /** Lists all keys at QUORUM, and closes the client. @throws AssertionError if a write is lost. */
+  /** Lists all keys at QUORUM, and closes the client. @throws AssertionError if a write is lost or half applied. */
   async verify(client: QuorateClient): Promise<void> {
     const found = new Map<unknown, string>();
     try {
@@ -67,6 +71,8 @@ export class WriteLedger {
       lost.length === 0,
       `${lost.length} acknowledged writes are lost: ${lost.slice(0, 5).join('; ')}`,
     );
+    const torn = this.#groups.filter((keys) => new Set(keys.map((key) => found.get(key))).size > 1);
+    assert.deepEqual(torn, [], 'transactions are half applied');
     // A write with an unknown outcome must not disappear once a read has returned it.
     for (const [key, [, ...uncertain]] of this.#allowed) {
       if (uncertain.includes(found.get(key))) this.#allowed.set(key, uncertain);
@@ -105,15 +111,28 @@ export class WriteLedger {
     }
   };
 
+  /** Creates, replaces and deletes a group of keys. */
+  readonly #transact: Workload = async (client, prefix, signal) => {
+    const keys = ['a', 'b', 'c'].map((name) => `${prefix}/${name}`);
+    this.#groups.push(keys);
+    for (let count = 1; ; count++) {
+      const value = count % 5 === 0 ? undefined : String(count);
+      const write = value === undefined ? ({ delete: true } as const) : { put: value };
+      const steps = keys.map((key) => ({ key, ...write }));
+      await this.#track('transaction', keys, value, client.transact(steps, { signal }));
+    }
+  };
+
   async #track<Result>(
     kind: keyof WriteLedger['acknowledged'],
-    key: string,
+    written: string | readonly string[],
     value: string | undefined,
     write: Promise<Result>,
   ): Promise<Result> {
-    this.#allowed.set(key, [this.#allowed.get(key)?.[0], value]);
+    const keys = [written].flat();
+    for (const key of keys) this.#allowed.set(key, [this.#allowed.get(key)?.[0], value]);
     const result = await write;
-    this.#allowed.set(key, [value]);
+    for (const key of keys) this.#allowed.set(key, [value]);
     this.acknowledged[kind]++;
     return result;
   }
