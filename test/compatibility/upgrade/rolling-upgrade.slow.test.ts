@@ -30,6 +30,7 @@ import {
   skipWithoutRelease,
 } from './release-build.ts';
 import { RoundRobinCaller } from './round-robin-caller.ts';
+import { assertNoTransactions, describeEnablingTransactions } from './transactions-upgrade.ts';
 import { lastOfVersion1, type Release, releases, UpgradeCluster } from './upgrade-cluster.ts';
 import { UpgradeTraffic } from './upgrade-traffic.ts';
 
@@ -157,6 +158,9 @@ function describeUpgrade(release: Release, isUpgradeSecure: boolean): void {
       cluster.setTls(!isUpgradeSecure);
       await rollBackWithProposals(cluster, t);
     });
+
+    // The second case has turned TLS off.
+    if (isInSlowSuite) describeEnablingTransactions(() => cluster);
   });
 }
 
@@ -174,6 +178,7 @@ async function upgradeUnderTraffic(
       each.connect(target, { ...cluster.credentials, timeoutMs: 10_000 }),
     ),
   );
+  const [newClient = assert.fail()] = clients;
   const caller = new RoundRobinCaller(cluster);
   const traffic = new UpgradeTraffic(clients, caller, agedCounter);
   t.after(async () => {
@@ -187,9 +192,11 @@ async function upgradeUnderTraffic(
     const { code } = await cluster.stopNode(node);
     assert.equal(code, 0, `${traffic.phase}: ${cluster.node(node).stderr.slice(-2_000)}`);
     await traffic.progress();
+    await assertNoTransactions(cluster, newClient);
     await cluster.restartAs(node, release);
     await cluster.untilMet();
     await assertVersions(cluster);
+    await assertNoTransactions(cluster, newClient);
     await traffic.progress();
   }
   traffic.phase = 'after the last step';
