@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
+import { decisionKeyOf } from '../../../../../src/model/decision-key.ts';
 import { SystemClock } from '../../../../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../../../../src/runtime/system-random.ts';
 import { DataDirectory } from '../../../../../src/server/storage/directory/data-directory.ts';
@@ -53,6 +54,25 @@ describe('a snapshot', () => {
       );
     });
   }
+
+  it('loses its reserved keys in a restore only if transactions were enabled', async () => {
+    const options = { clusterName: 'quorate', node: 'replica0', rebuild: false };
+    const key = decisionKeyOf(7, new Uint8Array(16));
+    const value = encodeRecord(key, textRecord(versionAt(1)));
+    for (const hasTransactions of [false, true]) {
+      const source = join(folder, `transactions-${hasTransactions}`);
+      const opened = await DataDirectory.open(components, source, options);
+      if (hasTransactions) opened.enableTransactions();
+      await opened.tables.write([{ table: 'data', key, value }]);
+      const path = `${source}.snapshot`;
+      await opened.writeSnapshot(path, () => ({ state: initialNodeState, ring: undefined }));
+      await opened.close();
+      const restored = await DataDirectory.open(components, path, { ...options, restore: true });
+      const isKept = restored.tables.get('data', key) !== undefined;
+      await restored.close();
+      assert.equal(isKept, !hasTransactions);
+    }
+  });
 
   it('does not read the records on the main thread, which would block the node', async (context) => {
     const options = { clusterName: 'quorate', node: 'replica0', rebuild: false };
