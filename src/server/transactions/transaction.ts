@@ -157,10 +157,11 @@ export class Transaction {
     // Admission control sees only the first attempt, and the bases may be large.
     if (this.#attempts++ > 0 && counts.readBytes > capacityOf(this.#context).readBytesInFlightMax)
       return undefined;
-    const requestId = drawId(random);
+    const requestId = `${drawId(random).slice(0, -2)}0${Math.min(this.#aborts, abortsMax)}`;
     const written = steps.find(({ write }) => write !== undefined);
-    const id = Buffer.from(requestId, 'hex').fill(Math.min(this.#aborts, abortsMax), 15);
-    const decisionKey = written && decisionKeyOf(ring.current.partitioner.tokenOf(written.key), id);
+    const decisionKey =
+      written &&
+      decisionKeyOf(ring.current.partitioner.tokenOf(written.key), Buffer.from(requestId, 'hex'));
     const read = await this.#read(decisionKey);
     if ('isApplied' in read) return read;
     const { bases, decision } = read;

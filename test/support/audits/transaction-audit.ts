@@ -3,7 +3,7 @@
  *
  * - A coordinator commits only after a quorum of each written key has acknowledged its intent.
  * - A transaction is applied only if a quorum of each key has confirmed its base after all those intents.
- * - A replica confirms no base below its own version, and none beside a proposal or another intent.
+ * - A replica confirms no base below its own version, and none beside a newer proposal or another intent.
  * - A replica answers no linearizable read and casts no vote while it has an intent from before the request.
  * - A decision has one outcome, and no replica stores a transaction's record without a commit.
  * - A replica keeps an intent that it has acknowledged until the attempt has failed, or until it holds that
@@ -14,7 +14,7 @@
 import { bytesToMapKey, formatHex } from '../../../src/base/bytes.ts';
 import { requestLifeMsMax } from '../../../src/base/limits.ts';
 import { isDecisionKey } from '../../../src/model/decision-key.ts';
-import { isWithin } from '../../../src/model/key-range.ts';
+import { isWithin, rangeUpTo } from '../../../src/model/key-range.ts';
 import { TokenSet } from '../../../src/model/token-set.ts';
 import type { TransactionResult, TransactionStep } from '../../../src/model/transaction.ts';
 import {
@@ -147,7 +147,8 @@ export class TransactionAudit {
       const others = storage.intents.of(bytes).filter((held) => held !== own);
       const stored = node.inspect(() => storage.newestVersionOf(bytes));
       const ballotOf = () => node.inspect(() => storage.proposalOf(bytes)?.ballot);
-      const ballot = ballotOf();
+      const proposed = node.inspect(() => storage.proposalOf(bytes)?.record.version);
+      const ballot = compareVersions(proposed, base) > 0 ? ballotOf() : undefined;
       return ({ outcome }) => {
         if (outcome !== 'ok') return;
         const report = (reason: string) =>
@@ -184,11 +185,17 @@ export class TransactionAudit {
     node.onRequest(['read-value', 'read-version'], ({ operation, epoch, key, passesIntents }) =>
       requireRemoved(operation, epoch === undefined || passesIntents ? [] : intents.of(key)),
     );
-    node.onRequest(['read-slice'], ({ operation, epoch, passesIntents, range, tokens }) => {
-      const isRead = ({ key }: HeldIntent) =>
-        isWithin(key, range) && TokenSet.fromBytes(tokens).has(node.keyOf(key).token);
-      const isExempt = epoch === undefined || passesIntents;
-      return requireRemoved(operation, isExempt ? [] : intents.all().filter(isRead));
+    node.onRequest(['read-slice'], (request) => {
+      const { operation, epoch, passesIntents, range, tokens, isReverse } = request;
+      if (epoch === undefined || passesIntents) return undefined;
+      const earlier = intents.all();
+      return (reply) => {
+        const last = reply.outcome === 'slice' ? reply.last : undefined;
+        const covered = last === undefined ? range : rangeUpTo(range, last, isReverse);
+        const isRead = ({ key }: HeldIntent) =>
+          isWithin(key, covered) && TokenSet.fromBytes(tokens).has(node.keyOf(key).token);
+        requireRemoved(operation, earlier.filter(isRead))?.(reply);
+      };
     });
   }
 
