@@ -478,12 +478,12 @@ const visibilityMutants = foundBy('visibility', [
   [
     'restores the decisions in a snapshot',
     'is discarded by a snapshot restore',
-    edit(snapshot, 'if (isDecisionKey(key))', 'if (false)'),
+    edit(snapshot, 'if (isDecision(key))', 'if (false)'),
   ],
   [
     'restores the hinted decisions in a snapshot',
     'is discarded by a snapshot restore',
-    edit(snapshot, 'record !== undefined && isDecisionKey(key)', 'false'),
+    edit(snapshot, 'record !== undefined && isDecision(key)', 'false'),
   ],
   [
     'lists decisions',
@@ -497,7 +497,7 @@ const visibilityMutants = foundBy('visibility', [
   [
     'shows decisions to watches',
     'sees a decision in a list',
-    edit('src/server/replica/recent-changes.js', 'if (isDecisionKey(key))', 'if (false)'),
+    edit('src/server/replica/recent-changes.js', 'if (isDecision(key))', 'if (false)'),
   ],
   [
     'shows decisions among the entries of a node',
