@@ -497,7 +497,7 @@ const visibilityMutants = foundBy('visibility', [
   [
     'shows decisions to watches',
     'sees a decision in a list',
-    edit('src/server/replica/recent-changes.js', 'if (isDecision(key))', 'if (false)'),
+    edit('src/server/replica/recent-changes.js', 'if (isDecisionKey(key))', 'if (false)'),
   ],
   [
     'shows decisions among the entries of a node',
