@@ -6,7 +6,7 @@ import { enableTransactions } from '../../../../src/server/handlers/enable-trans
 import { AddressPublisher } from '../../../../src/server/node/joining/address-publisher.ts';
 import { JoinAdmission } from '../../../../src/server/node/joining/join-admission.ts';
 import { joinRequestOf } from '../../../../src/server/node/joining/joining.ts';
-import { addressOf, textValue } from '../../../support/simulated-cluster.ts';
+import { addressOf, SimulatedCluster, textValue } from '../../../support/simulated-cluster.ts';
 import { SimulatedHost } from '../../../support/simulated-time.ts';
 import { OperatedCluster } from '../../simulator/operated-cluster.ts';
 import { fastGc, first, holders, outsider, putBoth, Scene } from './scene.ts';
@@ -181,5 +181,32 @@ describe('a cluster with transactions', () => {
     );
     assert.match(refusal, /replica0 has transactions enabled.*upgrade replica4/);
     assert.ok(!scene.cluster.ring.nodes.includes('replica4'));
+  });
+});
+
+describe('a new cluster with ZooKeeper', () => {
+  async function boot(scene: Scene, nodes: readonly string[], waitMs: number): Promise<void> {
+    for (const node of nodes) scene.cluster.boot(node).catch(() => undefined);
+    await scene.time.advance(waitMs);
+  }
+  const options = { hasZookeeper: true, clusterId: '', replicationFactor: 3 };
+
+  it('has transactions although its founder has failed before meeting a peer', async () => {
+    const scene = new Scene(new SimulatedCluster({ ...options, nodes: 4, isDurable: true }));
+    await boot(scene, [outsider], 3_000);
+    scene.cluster.kill(outsider);
+    await scene.time.advance(40_000);
+    await boot(scene, holders, 40_000);
+    assert.equal(await scene.transact(putBoth, 'replica0'), 'applied');
+  });
+
+  it('keeps them if its in-memory nodes restart, even without one of them', async () => {
+    const scene = new Scene(new SimulatedCluster({ ...options, nodes: 3, isDurable: false }));
+    for (const nodes of [holders, holders, ['replica0', 'replica1']]) {
+      await boot(scene, nodes, 40_000);
+      assert.equal(await scene.transact(putBoth, 'replica0'), 'applied');
+      for (const node of nodes) scene.cluster.kill(node);
+      await scene.time.advance(40_000);
+    }
   });
 });
