@@ -24,7 +24,7 @@ it('refuses transactions on the data of 2.0.0 until an operator confirms enablin
   await expect(
     'ring status',
     0,
-    /^epoch 1: no change is under way\n.*transactions are not enabled/,
+    /^epoch 6: no change is under way\n.*transactions are not enabled/,
   );
   await expect(enable, 0, /cannot be undone.*\n.*enable-transactions --commit no-rollback\n$/);
   await expect(`${enable} --commit yes`, 4, /has the ID no-rollback/);
@@ -34,7 +34,7 @@ it('refuses transactions on the data of 2.0.0 until an operator confirms enablin
   await expect(`${enable} --commit no-rollback`, 0, /^transactions are enabled\n$/);
   assert.deepEqual(await states(), [true, true, true, true]);
   await expect(transact, 0, /^stored new at /);
-  await expect('ring status', 0, /^epoch 1: no change is under way\n.*transactions are enabled\n$/);
+  await expect('ring status', 0, /^epoch 6: no change is under way\n.*transactions are enabled\n$/);
   await expect('ring -o json', 0, /"transactionsEnabled":true/);
   for (const again of [enable, `${enable} --commit no-rollback`])
     await expect(again, 0, /^transactions are enabled\n$/);
