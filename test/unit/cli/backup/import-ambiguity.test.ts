@@ -357,12 +357,18 @@ describe('an import', () => {
       ['in', 'key|value|note\na|first\nsecond|n\n', { format: 'unquoted', delimiter: '|' }],
       ['in', 'key\tvalue\tnote\na\tfirst\\\nsecond\tn\n', { format: 'escaped' }],
       ['in.env', 'ok=1\ndeclare -x pem="-----BEGIN\nAbCd=\n-----END"\n', {}],
+      ['in.env', 'ok=1\npem:  "-----BEGIN\nAbCd=\n-----END"\n', {}],
       ['in.env', 'ok=1\npem="-----BEGIN\nAbCd=\n-----END\n', {}],
       ['in', 'ok=1\npem="-----BEGIN\nAbCd=\n-----END\n', { format: 'env' }],
     ] as const) {
       const { values, code, offered } = await read(name, text, options);
       assert.deepEqual([values, code, offered], [{}, 4, []], text);
     }
+  });
+
+  it('skips a line of .env that is no assignment, if its quotes are closed', async () => {
+    const { values, code } = await read('in.env', 'declare -x KEY="YWJj=="\nok=1\n');
+    assert.deepEqual([values, code], [{ ok: '1' }, 4]);
   });
 
   it('keeps the carriage returns that MySQL does not escape', async () => {
