@@ -90,6 +90,10 @@ export const clientCalls: Record<string, readonly Row<ClientCall>[]> = {
   expire: [[(client, { key }) => client.expire(key, 60_000)]],
   increment: [[(client, { key }) => client.increment(key)]],
   update: [[(client, { key }) => client.update(key, () => 'new')]],
+  transact: [
+    [(client, { key, version }) => client.transact([{ key, ifVersion: version, put: 'new' }])],
+  ],
+  transaction: [[(client, { key }) => client.transaction((tx) => tx.put(key, 'new'))]],
   putMany: [
     [(client, { key }) => client.putMany(pairs(key)), 'several steps'],
     [(client, { key }) => client.putMany([[key, 'new'], 'no pair' as never]), 'several steps'],

@@ -1,10 +1,12 @@
 /** One-node clusters in this process, and the changes that a call makes to them and to local files. */
+
 import { createHash } from 'node:crypto';
 import { lstatSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, mock } from 'node:test';
 import { ChangeRingRequest } from '../../../generated/quorate/v1/cluster.ts';
 import { QuorateClient } from '../../../src/client/index.ts';
+import { isDecisionKey } from '../../../src/model/decision-key.ts';
 import { HintStore } from '../../../src/server/hinted-handoff/hint-store.ts';
 import { BackgroundTask } from '../../../src/server/process/background-task.ts';
 import { DurableStorage } from '../../../src/server/storage/records/durable-storage.ts';
@@ -140,6 +142,8 @@ export async function observe<Result>(
     const name = Buffer.from(stored.key).toString();
     // An earlier call may still be cleaning up its own keys.
     if (/key\d+x/.test(name) && !name.includes(key)) continue;
+    // A transaction's decision is a new key that no user owns or sees.
+    if (isDecisionKey(stored.key)) continue;
     changes.push({ kind: 'key', name, expireTimeMs: stored.record.value?.expireTimeMs });
   }
   const files = filesIn(folder);

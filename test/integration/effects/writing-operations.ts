@@ -34,6 +34,9 @@ export const clientCalls: Record<string, ClientCall> = {
   expire: ({ client, key }, options) => client.expire(key, 60_000, options),
   increment: ({ client, key }, options) => client.increment(key, 1, options),
   update: ({ client, key }, options) => client.update(key, () => 'new', options),
+  transact: ({ client, key }, options) => client.transact([{ key, put: 'new' }], options),
+  transaction: ({ client, key }, options) =>
+    client.transaction((tx) => tx.put(key, 'new'), options),
   putMany: ({ client, key }, options) => client.putMany([[key, 'new']], options),
   deleteMany: ({ client, key }, options) => client.deleteMany([key], options),
   clear: ({ client, key }, options) => client.view(text, { prefix: key }).clear(options),
