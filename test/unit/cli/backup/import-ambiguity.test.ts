@@ -127,7 +127,8 @@ const ambiguous: readonly (readonly [string, string, ...(readonly [Options, Valu
     [{ ...headerless, delimiter: ';' }, { 'price:a': '1,50' }],
     [{ ...headerless, delimiter: ',' }, { 'price:a;1': '50' }],
   ],
-  ['in', 'a,"x|y"\n', [headerless, { a: 'x|y' }]],
+  ['in', 'a="|"\n', [{ ...headerless, ...unquoted, delimiter: '|' }, { 'a="': '"' }]],
+  ['in', 'a,"x|y"\n', [{ ...headerless, delimiter: ',' }, { a: 'x|y' }]],
   [
     'in',
     'a,1\nb,id|name|value\nc,S|M|L\n',
