@@ -9,6 +9,7 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import { keyBytes } from '../../model/key-bytes.ts';
 import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
 import { cancelled, untilAborted } from '../../runtime/cancelled.ts';
+import { awaitWithin } from '../../runtime/clock.ts';
 import { outgoingRequest } from '../../wire/codecs/outgoing-request.ts';
 import type { PlainKey } from '../../wire/key-proto.ts';
 import type { GetResult } from '../transport/responses.ts';
@@ -27,6 +28,12 @@ interface KeyState {
   read?: GetResult;
 }
 
+/** The end of the whole call. Once it has passed, `leftMs` throws `error`. */
+interface Deadline {
+  leftMs(): number;
+  error(): QuorateError;
+}
+
 /** Implements `QuorateClient.transaction`. */
 export async function transaction<Result>(
   context: TransactContext,
@@ -37,16 +44,18 @@ export async function transaction<Result>(
   const { calls, signal, timeoutMs } = context;
   const startMs = calls.clock.monotonicMs();
   for (let tries = 0; ; tries++) {
+    const error = () =>
+      withLastFailure(contentionTimeout(tries, 'transaction'), calls.problem(startMs));
     const leftMs = (limitMs = timeoutMs): number => {
       const ms = startMs + limitMs - calls.clock.monotonicMs();
       if (ms > 0) return ms;
-      throw withLastFailure(contentionTimeout(tries, 'transaction'), calls.problem(startMs));
+      throw error();
     };
     // A rerun that starts late would time out in its commit, with an unknown outcome.
     const rerunMs = timeoutMs * waitFractionMax;
     if (tries > 0)
       await pause(calls, Math.min(jitteredBackoffMs(calls, tries - 1), leftMs(rerunMs)), signal);
-    const run = new Run(context, leftMs);
+    const run = new Run(context, { leftMs, error });
     const [ended] = await Promise.allSettled([run.execute(work)]);
     // A run that has caught the failure of a read knows nothing of that key, so it cannot be validated.
     if (run.failedRead !== undefined) throw run.failedRead;
@@ -67,17 +76,17 @@ function refuseOptions(method: string, [options]: readonly unknown[]): void {
 class Run {
   failedRead: unknown;
   readonly #context: TransactContext;
-  readonly #leftMs: () => number;
+  readonly #deadline: Deadline;
   readonly #keys = new Map<string, KeyState>();
   #isOver = false;
 
-  constructor(context: TransactContext, leftMs: () => number) {
+  constructor(context: TransactContext, deadline: Deadline) {
     this.#context = context;
-    this.#leftMs = leftMs;
+    this.#deadline = deadline;
   }
 
   async execute<Result>(work: (tx: Transaction) => Result | Promise<Result>) {
-    const { access, signal } = this.#context;
+    const { access, calls, signal } = this.#context;
     if (signal?.aborted) throw cancelled(signal);
     const tx = {
       ...this.#view(access()),
@@ -86,9 +95,13 @@ class Run {
         return this.#view(access(Object(view)));
       },
     } as Transaction;
-    const result = await untilAborted(Promise.try(work, tx), signal).finally(() => {
+    const limitMs = this.#deadline.leftMs();
+    const running = untilAborted(Promise.try(work, tx), signal);
+    const hasEnded = await awaitWithin(calls.clock, running, limitMs).finally(() => {
       this.#isOver = true;
     });
+    if (!hasEnded) throw this.#deadline.error();
+    const result = await running;
     const inheriting = this.#keys.values().filter(({ writes: [first] }) => {
       return first?.value && (first.keepTtl ?? (first.ttlMs ?? first.expireTimeMs) === undefined);
     });
@@ -149,7 +162,9 @@ class Run {
   async #read(state: KeyState): Promise<GetResult> {
     const { calls, signal } = this.#context;
     const request = outgoingRequest('get', state.key, undefined, 'QUORUM', {});
-    state.reading ??= calls.make(request, this.#leftMs(), signal, (response) => response.entry());
+    state.reading ??= calls.make(request, this.#deadline.leftMs(), signal, (response) =>
+      response.entry(),
+    );
     state.read = await state.reading.catch((error: unknown) => {
       this.failedRead ??= error;
       throw error;

@@ -61,6 +61,18 @@ describe('the typed client', () => {
     await assert.rejects(time.settle(call), /timed out before its commit/);
   });
 
+  it('ends at its timeout although the callback hangs', async () => {
+    const { scene, time, client } = await start();
+    const startMs = time.nowMs;
+    const call = client.transaction(async (tx) => {
+      tx.put(a, (await tx.get(b)) ?? '');
+      await new Promise(() => undefined);
+    });
+    await assert.rejects(time.settle(call), { code: 'WRITE_TIMEOUT', mayHaveApplied: false });
+    assert.equal(time.nowMs - startMs, 2_000);
+    assert.equal(await scene.get(first), 'old');
+  });
+
   it('refuses options that tx.get and tx.view would ignore', async () => {
     const { time, client } = await start();
     for (const [name, argument] of [
