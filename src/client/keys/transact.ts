@@ -7,7 +7,7 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
 import { drawId } from '../../runtime/random.ts';
 import { outgoingRequest } from '../../wire/codecs/outgoing-request.ts';
-import { decodeTransaction, namingStep } from '../../wire/codecs/transaction-proto.ts';
+import { namingStep, outgoingTransaction } from '../../wire/codecs/transaction-proto.ts';
 import { type PlainKey, spellingToWire } from '../../wire/key-proto.ts';
 import { encodeMessage } from '../../wire/protobuf/protobuf.ts';
 import { wholeTtl } from '../../wire/ttl-proto.ts';
@@ -134,17 +134,13 @@ async function hasApplied(
   throw new QuorateError(error.code, { ...error.details, receipt: key }, error.message, error);
 }
 
-/** Routing treats the request as a get if it only checks, and otherwise as a put, which it never resends. */
 async function send(context: TransactContext, steps: readonly Step[], timeoutMs: number) {
   const request = { steps: steps.map(stepToWire), jsonAsText: true };
-  const transaction = encodeMessage((writer) => TransactRequest.encode(request, writer));
-  // The limits are checked here, because gRPC's refusal of a large message leaves the outcome unknown.
-  decodeTransaction(transaction);
-  const written = steps.find(({ write }) => write);
-  const { key = '' } = written ?? steps[0] ?? {};
-  const routed = outgoingRequest(written ? 'put' : 'get', key, undefined, 'QUORUM', {});
+  const { call } = outgoingTransaction(
+    encodeMessage((writer) => TransactRequest.encode(request, writer)),
+  );
   const take = (response: CallResponse) => response.outcome() as TransactOutcome<PlainValue>;
-  return context.calls.make({ ...routed, transaction }, timeoutMs, context.signal, take);
+  return context.calls.make(call, timeoutMs, context.signal, take);
 }
 
 function stepToWire({ key, ifAbsent, ifPresent, ifVersion, write }: Step): WireStep {

@@ -18,8 +18,14 @@ import { keyFromWire } from '../key-proto.ts';
 import { requestShapes } from '../protobuf/message-shapes.ts';
 import { bytes, decodeStrictly, encodeMessage, varint } from '../protobuf/protobuf.ts';
 import { valueFromWire } from '../value-proto.ts';
+import { type OutgoingRequest, outgoingRequest } from './outgoing-request.ts';
 import { withExpiry } from './request-codec.ts';
 import { readResultToWire } from './result-codec.ts';
+
+export interface OutgoingTransaction {
+  readonly steps: readonly TransactionStep[];
+  readonly call: OutgoingRequest;
+}
 
 /** Decodes and validates a TransactRequest. @throws QuorateError naming the step or the limit. */
 export function decodeTransaction(message: Buffer): TransactionRequest {
@@ -28,6 +34,18 @@ export function decodeTransaction(message: Buffer): TransactionRequest {
   const steps = parts.map((part, index) => namingStep(index, () => decodeStep(part)));
   checkSteps(steps);
   return { steps, level: 'QUORUM', isJsonAsText };
+}
+
+/**
+ * Validates an encoded TransactRequest before a client sends it: gRPC's refusal of a large message would leave
+ * the outcome unknown. Routing treats it as a get if it only checks, and otherwise as a put, which it never resends.
+ */
+export function outgoingTransaction(transaction: Buffer): OutgoingTransaction {
+  const { steps } = decodeTransaction(transaction);
+  const written = steps.find(({ write }) => write);
+  const { key } = written ?? (steps[0] as TransactionStep);
+  const routed = outgoingRequest(written ? 'put' : 'get', key, undefined, 'QUORUM', {});
+  return { steps, call: { ...routed, transaction } };
 }
 
 /** Keeps only the steps within the limit: a message has room for two million, which would exhaust the heap. */
