@@ -20,6 +20,10 @@ import type { HostedCall, HostedExit } from './cli/cli-host.ts';
 import { ClusterCertificates } from './security/cluster-certificates.ts';
 
 export const mainPath = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
+/** Saves a quarter of the CPU time of each start. */
+const compileCachePath = fileURLToPath(
+  new URL('../../../node_modules/.cache/tests', import.meta.url),
+);
 const untilMsDefault = 10_000;
 /** Many nodes that start at once have to share the machine. */
 const readyMsMax = 30_000;
@@ -193,7 +197,8 @@ function environment(): NodeJS.ProcessEnv {
   const inherited = Object.entries(process.env).filter(([name]) => !/^(QUORATE|NODE)_/.test(name));
   // `QUORATE_TEST_WORKERS=1 npm test` runs the nodes with worker processes.
   const workers = process.env['QUORATE_TEST_WORKERS'] ?? '0';
-  return { ...Object.fromEntries(inherited), QUORATE_DOORS: workers, NO_COLOR: '1' };
+  const own = { QUORATE_DOORS: workers, NO_COLOR: '1', NODE_COMPILE_CACHE: compileCachePath };
+  return { ...Object.fromEntries(inherited), ...own };
 }
 
 function runsNodes([command = '']: readonly string[]): boolean {
