@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
+import { defaultCapacity } from '../../../../src/base/capacity-limits.ts';
 import { allTokens } from '../../../../src/model/token-set.ts';
 import { copyIntents } from '../../../../src/server/repair/copy-intents.ts';
 import { planLeave } from '../../../../src/server/ring/ring-plan.ts';
@@ -81,7 +82,8 @@ describe('a ring change', () => {
 
 describe('a copy of intents', () => {
   it('spans several pages, and skips those that a local record supersedes', async () => {
-    const scene = await Scene.start();
+    const capacity = { ...defaultCapacity, transactionKeysRunningMax: 1_024 };
+    const scene = await Scene.start({ capacity });
     const missed = scene.lose({ step: ['intend', 'validate'], to: 'replica2' });
     scene.hold({ step: 'decide' });
     const keys = Array.from({ length: 9 * 64 }, (_, index) =>
