@@ -11,6 +11,7 @@ const streamer = 'src/server/repair/range-streamer.js';
 const gc = 'src/server/gc/gc-participant.js';
 const snapshot = 'src/server/storage/directory/snapshot.js';
 const enabling = 'src/server/handlers/enable-transactions.js';
+const receipts = 'src/client/keys/transact.js';
 const links = 'src/server/peers/link-set.js';
 
 function edit(file: string, find: string, replace: string): Edit {
@@ -625,6 +626,30 @@ export const transactionRuleMutants: readonly ScenarioMutant[] = [
       edit(coordinator, 'this.#ahead.get(key)', 'undefined'),
     ],
     [
+      'hedges a read past the replica that refuses its intent',
+      'alone has a failed put',
+      edit(
+        'src/server/coordinator/quorum/read-operation.js',
+        'this.#awaitsAsked(nowMs) ?',
+        'false ?',
+      ),
+    ],
+    [
+      'keeps a transaction in the queue while it waits for a blocked key',
+      'lets others start',
+      edit('src/server/transactions/transaction-queue.js', 'readMsMax = 400', 'readMsMax = 9_000'),
+    ],
+    [
+      'lets every list wait for a stuck intent',
+      'does not queue behind the lists',
+      edit(replica, '=> isStuck', '=> false'),
+    ],
+    [
+      'keeps a token with a stuck intent in its GC round',
+      'collects the other tokens',
+      edit(gc, '=> isStuck', '=> false'),
+    ],
+    [
       'makes a list wait for intents beyond its page',
       'ends before the key',
       edit(replica, 'isWithin(key, covered)', 'true'),
@@ -633,6 +658,34 @@ export const transactionRuleMutants: readonly ScenarioMutant[] = [
       'sends the value to every waiting get at once',
       'do not all copy the value',
       edit(replica, 'waitingValuesMax = 8', 'waitingValuesMax = Infinity'),
+    ],
+  ]),
+  ...foundBy('load', [
+    [
+      'runs all admitted transactions at once',
+      'in a burst that is too large',
+      edit('src/base/capacity-limits.js', 'RunningMax: 256', 'RunningMax: Infinity'),
+    ],
+  ]),
+  ...foundBy('receipts.slow', [
+    [
+      'retries an uncertain transaction without cancelling its receipt',
+      'whenever its coordinator is killed',
+      edit(
+        receipts,
+        'throw error;\n    const { value',
+        'throw error;\n    return false;\n    const { value',
+      ),
+    ],
+    [
+      'lets a transaction overwrite its cancelled receipt',
+      'reaches its coordinator after the retry',
+      edit(receipts, '{ key, ifAbsent: true, write', '{ key, write'),
+    ],
+    [
+      'trusts a receipt that may have expired',
+      'may have expired before the check',
+      edit(receipts, `'cancelled' && isFresh`, `'cancelled'`),
     ],
   ]),
   ...recoveryMutants,

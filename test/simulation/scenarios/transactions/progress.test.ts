@@ -1,10 +1,11 @@
 /** Situations in which a transaction, or a request beside one, must still succeed. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { everything } from '../../../../src/model/key-range.ts';
+import { defaultCapacity } from '../../../../src/base/capacity-limits.ts';
+import { everything, type KeyRange, rangeOfKey } from '../../../../src/model/key-range.ts';
 import { clockAtMs } from '../../../../src/model/version.ts';
 import { textValue } from '../../../support/simulated-cluster.ts';
-import { fastGc, holders, outsider, put, putBoth, Scene, second } from './scene.ts';
+import { fastGc, first, holders, outsider, put, putBoth, Scene, second } from './scene.ts';
 
 describe('a transaction commits', () => {
   it('while its token bootstraps after a GC round', async () => {
@@ -59,11 +60,9 @@ describe('a transaction commits', () => {
   it('if it needs the distant replica that alone has a failed put', async () => {
     const scene = await Scene.start({ mode: 'NONE' });
     const { cluster, time } = scene;
-    cluster.network.delayMs = (from, to) => (from === 'replica2' || to === 'replica2' ? 10 : 1);
-    cluster.disk('replica0').fileSystem.spaceLevel = 'reserve-only';
-    await cluster.put('replica0', 63, 'x').catch(() => undefined);
-    await time.advance(10_000);
-    assert.ok(scene.parts('replica0').replica.status.takesOnlyDeletes);
+    cluster.network.delayMs = (from, to) => (from === 'replica2' || to === 'replica2' ? 60 : 1);
+    await time.advance(3_000);
+    scene.lose({ step: ['intend', 'validate'], to: 'replica0' });
     const version = { clock: clockAtMs(cluster.host('replica2').realtimeMs()), node: 'gone' };
     await cluster.give('replica2', Uint8Array.of(second), { version, value: textValue('failed') });
     assert.equal(await scene.transact([put(second, 'new')], 'replica0'), 'applied');
@@ -78,6 +77,43 @@ describe('beside a blocked key', () => {
     const query = { range: everything, limit: 1, isReverse: false, isKeysOnly: false };
     const pages = scene.parts('replica0').coordinator.list({ ...query, level: 'QUORUM' });
     assert.equal((await scene.time.settle(Array.fromAsync(pages))).flat().length, 1);
+  });
+
+  it('a list of other keys does not queue behind the lists that include the key', async () => {
+    const scene = await Scene.start();
+    const { time } = scene;
+    await scene.storeHalf();
+    const list = (range: KeyRange) => {
+      const query = { range, limit: undefined, isReverse: false, isKeysOnly: false };
+      return Array.fromAsync(
+        scene.parts('replica0').coordinator.list({ ...query, level: 'QUORUM' }),
+      );
+    };
+    const blocked = Array.from({ length: 64 }, (_, index) =>
+      assert.rejects(
+        list({ start: Uint8Array.of(first, index), end: undefined }),
+        /blocks the key/,
+      ),
+    );
+    const other = await time.settle(list(rangeOfKey(Uint8Array.of(first))), 3_500);
+    assert.equal(other.flat().length, 1);
+    await time.settle(Promise.all(blocked));
+  });
+
+  it('GC collects the other tokens of the same replicas', async () => {
+    const scene = await Scene.start(fastGc);
+    await scene.storeHalf();
+    await scene.leaveTombstone(second);
+    await scene.collect(30);
+    assert.equal(scene.cluster.gcThresholdOf('replica0', second), 0n);
+  });
+
+  it('a transaction that waits for the key lets others start', async () => {
+    const capacity = { ...defaultCapacity, transactionKeysRunningMax: 1 };
+    const scene = await Scene.start({ capacity });
+    await scene.storeHalf();
+    void scene.begin([put(second, 'newer')]);
+    assert.equal(await scene.transact([put(30, 'new')], outsider, 1_000), 'applied');
   });
 
   it('waiting gets do not all copy the value at once', async () => {

@@ -76,6 +76,25 @@ describe('a transaction with a receipt', () => {
     });
   }
 
+  it('applies once if a cancelled attempt reaches its coordinator after the retry', async () => {
+    const cluster = await SimulatedCluster.start({ isDurable: true });
+    const { time } = cluster;
+    let late: Promise<unknown> | undefined;
+    class Delaying extends SimulatedConnection {
+      override call(...args: Parameters<SimulatedConnection['call']>) {
+        if (late !== undefined) return super.call(...args);
+        late = time.sleep(1_000).then(() => super.call(...args));
+        return Promise.reject(new QuorateError('CONNECTION_FAILED', { mayHaveApplied: true }));
+      }
+    }
+    const open = (node: string) => new Delaying(cluster, node);
+    const client = await time.settle(connectClient(cluster, {}, new SimulatedHost(time), open));
+    assert.ok((await time.settle(client.transact([{ key: 'a', put: 1 }], { receipt }))).applied);
+    await time.settle(client.put('a', 2));
+    assert.partialDeepStrictEqual(await time.settle(late ?? assert.fail()), { applied: false });
+    assert.equal(await time.settle(client.get('a')), 2);
+  });
+
   it('has no versions if its receipt supplied the outcome, and otherwise one for each step', async () => {
     const lengths = new Set<number>();
     for (let delayMs = 0; delayMs <= transactionMsMax; delayMs += 2) {
