@@ -15,3 +15,8 @@ export function byLength<T>({ ci, release, soak }: Record<'ci' | 'release' | 'so
   if (isSoak) return soak;
   return isLong ? release : ci;
 }
+
+/** All the variants of a slow test in the longer runs, and otherwise only the first `count`. */
+export function sampleOf<T>(variants: readonly T[], count = 1): readonly T[] {
+  return isLong ? variants : variants.slice(0, count);
+}

@@ -1,4 +1,5 @@
 /** Signing in to `quorate cluster --secure` with a browser that trusts its authority.crt. */
+
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,6 +13,7 @@ import {
 } from '../../support/dashboard/browser.ts';
 import { launchFirefox, skipWithoutFirefox } from '../../support/dashboard/firefox.ts';
 import { keyPanelOf } from '../../support/dashboard/key-panel.ts';
+import { skipUnlessLong } from '../../support/long-suite.ts';
 import {
   CliProcess,
   freePorts,
@@ -143,7 +145,9 @@ describe('signing in to the dashboard', { skip }, () => {
     await context.close();
   });
 
-  it('signs in and out in Firefox', { skip: skipWithoutFirefox }, async (context) => {
+  it('signs in and out in Firefox', {
+    skip: skipUnlessLong || skipWithoutFirefox(),
+  }, async (context) => {
     const open = await launchFirefox(context);
     const signingIn = async (password: string) => {
       const tab = await open(`https://127.0.0.1:${port}`);

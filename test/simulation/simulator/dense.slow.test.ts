@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { isSoak } from '../../support/long-suite.ts';
+import { byLength } from '../../support/long-suite.ts';
 import type { Call } from '../checkers/history.ts';
 import { checkSeeds, drawSeeds } from './check-seeds.ts';
 import { runDenseSeed } from './dense.ts';
 
 describe('one key with every kind of write', () => {
   it('upholds every guarantee under faults that messages trigger', (context) =>
-    checkSeeds(drawSeeds(isSoak ? 500 : 12), context, 'dense'));
+    checkSeeds(drawSeeds(byLength({ ci: 4, release: 12, soak: 500 })), context, 'dense'));
 
   // A single lossy seed may fail most of its calls, so the mode itself requires no share of successes.
   it('answers a third of the calls while single messages fail', async () => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { isSoak } from '../../support/long-suite.ts';
+import { byLength, skipUnlessLong } from '../../support/long-suite.ts';
 import { firstSimulatorSeed } from '../../support/seed.ts';
 import { runAgedSeed } from './aged.ts';
 import { checkSeeds, drawSeeds } from './check-seeds.ts';
@@ -8,7 +8,7 @@ import { runLivenessSeed } from './liveness.ts';
 
 describe('a healthy majority', () => {
   it('serves every operation while the other nodes stay broken', (context) =>
-    checkSeeds(drawSeeds(isSoak ? 200 : 4), context, 'liveness'));
+    checkSeeds(drawSeeds(byLength({ ci: 2, release: 4, soak: 200 })), context, 'liveness'));
 
   it('replays a seed exactly', async () => {
     const [first, second] = [
@@ -19,7 +19,7 @@ describe('a healthy majority', () => {
   });
 });
 
-describe('a cluster with default settings', () => {
+describe('a cluster with default settings', { skip: skipUnlessLong }, () => {
   it('fails no call in twelve days, which outlast the tombstone age', async () => {
     const profile = { durationMs: 12 * 86_400_000 };
     const { problems } = await runAgedSeed({ seed: firstSimulatorSeed, profile });

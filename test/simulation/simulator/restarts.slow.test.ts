@@ -1,6 +1,6 @@
 import { it } from 'node:test';
-import { isSoak } from '../../support/long-suite.ts';
+import { byLength } from '../../support/long-suite.ts';
 import { checkSeeds, drawSeeds } from './check-seeds.ts';
 
 it('no intact node is refused after crashes, full disks, compaction, rebuilds and restores', (context) =>
-  checkSeeds(drawSeeds(isSoak ? 500 : 4), context, 'restarts'));
+  checkSeeds(drawSeeds(byLength({ ci: 2, release: 4, soak: 500 })), context, 'restarts'));

@@ -1,14 +1,17 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { isSoak } from '../../support/long-suite.ts';
+import { byLength } from '../../support/long-suite.ts';
 import { checkSeeds, drawSeeds } from './check-seeds.ts';
 import { runSeed } from './run-seed.ts';
 
-const replayedSeeds = drawSeeds(isSoak ? 5 : 2);
+const replayedSeeds = drawSeeds(byLength({ ci: 1, release: 2, soak: 5 }));
 
 describe('a cluster of real engines in virtual time', () => {
   it('upholds every guarantee under random faults', (context) =>
-    checkSeeds(drawSeeds(isSoak ? 995 : 8, replayedSeeds.length), context));
+    checkSeeds(
+      drawSeeds(byLength({ ci: 4, release: 8, soak: 995 }), replayedSeeds.length),
+      context,
+    ));
 
   it('upholds every guarantee and is deterministic for a given seed', async () => {
     for (const seed of replayedSeeds) {

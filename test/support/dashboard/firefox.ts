@@ -10,7 +10,7 @@ const program = ['firefox-esr', 'firefox'].find(isOnPath);
 const timeoutMs = 120_000;
 
 /** The node:test skip reason for tests in Firefox; `false` if it is installed. */
-export const skipWithoutFirefox = skipWithoutTool('Firefox', program !== undefined);
+export const skipWithoutFirefox = () => skipWithoutTool('Firefox', program !== undefined);
 
 /** WebDriver's codes for keys that have no character. */
 const keyCodes: Readonly<Record<string, string>> = { '\t': '\ue004', '\n': '\ue007' };

@@ -1,8 +1,10 @@
 /** One counter whose callers use different options, so that they cannot all share a batch. */
+
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../../src/base/quorate-error.ts';
 import type { ConditionalRequest } from '../../../../src/model/request.ts';
+import { sampleOf } from '../../../support/long-suite.ts';
 import { testSeed } from '../../../support/seed.ts';
 import { SimulatedCluster, textOf } from '../../../support/simulated-cluster.ts';
 import { SeededRandom } from '../../../support/simulated-time.ts';
@@ -76,7 +78,7 @@ async function run(
   return counts;
 }
 
-for (const disk of disks) {
+for (const disk of sampleOf(disks)) {
   for (const [through, coordinators] of Object.entries({ 'one node': 1, 'every node': 3 })) {
     describe(`increments through ${through}, while each fsync takes ${disk.fsyncMs} ms (seed ${disk.seed})`, () => {
       let alone: ReturnType<typeof run> | undefined;

@@ -3,6 +3,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { evenOwners } from '../../../../src/model/ring.ts';
 import type { GcRequest } from '../../../../src/server/protocol/gc-messages.ts';
 import { planJoin } from '../../../../src/server/ring/ring-plan.ts';
+import { sampleOf } from '../../../support/long-suite.ts';
 import {
   SimulatedCluster,
   type SimulatedClusterOptions,
@@ -63,12 +64,12 @@ async function crashInRound(nodes: number, delayMs: number): Promise<SimulatedCl
 }
 
 describe('a GC round that a power cut interrupts', () => {
-  for (const [nodes, absent] of [
+  for (const [nodes, absent] of sampleOf([
     [3, 'replica0'],
     [3, 'replica1'],
     [3, 'replica2'],
     [4, 'replica3'],
-  ] as const) {
+  ] as const)) {
     it(`is resolved by ${nodes - 1} nodes while ${absent} stays down`, async () => {
       const outcomes = new Set<boolean>();
       for (const delayMs of [10, 40, 85, 95, 105, 115, 125]) {

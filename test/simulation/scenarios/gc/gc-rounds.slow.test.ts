@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../../src/base/quorate-error.ts';
 import { compareVersions, thresholdVersion, type Version } from '../../../../src/model/version.ts';
+import { sampleOf } from '../../../support/long-suite.ts';
 import { testSeed } from '../../../support/seed.ts';
 import { SimulatedCluster, textOf, textValue } from '../../../support/simulated-cluster.ts';
 import { SeededRandom } from '../../../support/simulated-time.ts';
@@ -83,14 +84,14 @@ describe('a GC round with concurrent creates', () => {
     }
   });
 
-  for (const [slow, slownessMs, state] of [
+  for (const [slow, slownessMs, state] of sampleOf([
     ['replica0', 200, 'slow'],
     ['replica0', 300, 'slow'],
     ['replica0', 1_500, 'slow'],
     ['replica1', 300, 'slow'],
     ['replica1', 600, 'slow'],
     ['replica1', 1_500, 'slow and full'],
-  ] as const) {
+  ] as const)) {
     it(`waits while the disk of ${slow} is ${state} (${slownessMs} ms), so that no create fails`, async () => {
       const cluster = await startWithThresholds();
       const before = cluster.gcThresholdOf('replica2', 7);
@@ -163,7 +164,7 @@ describe('a GC round with concurrent creates', () => {
     assert.equal(gcThresholds.closedTimestampOf(7), before);
   });
 
-  for (const victim of ['replica0', 'replica1']) {
+  for (const victim of sampleOf(['replica0', 'replica1'])) {
     it(`blocks creates for only a few seconds when ${victim} dies`, async () => {
       let interrupted = 0;
       for (let delayMs = 0; delayMs < 12; delayMs += 3) {

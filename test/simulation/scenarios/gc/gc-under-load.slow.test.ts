@@ -5,6 +5,7 @@ import { everything } from '../../../../src/model/key-range.ts';
 import { clockAtMs } from '../../../../src/model/version.ts';
 import { GcRound } from '../../../../src/server/gc/gc-round.ts';
 import type { KeyedVersion } from '../../../../src/server/protocol/data-messages.ts';
+import { skipUnlessLong } from '../../../support/long-suite.ts';
 import {
   SimulatedCluster,
   type SimulatedClusterOptions,
@@ -14,7 +15,7 @@ import { statusOf } from '../../../support/simulated-connection.ts';
 const minuteMs = 60_000;
 const quickGc = { tombstoneAgeMs: 5_000, gcTiming: { ageMsMin: 5_000, pollMs: 500 } };
 
-describe('the GC scan', () => {
+describe('the GC scan', { skip: skipUnlessLong }, () => {
   async function start(options: SimulatedClusterOptions = quickGc, keyStep = -1) {
     const cluster = await SimulatedCluster.start({ nodes: 1, isDurable: true, ...options });
     const { time } = cluster;

@@ -5,6 +5,7 @@ import type { QuorateError } from '../../../../src/base/quorate-error.ts';
 import type { ConsistencyLevel } from '../../../../src/model/consistency-level.ts';
 import { clockAtMs } from '../../../../src/model/version.ts';
 import type { ReplicaRequest } from '../../../../src/server/protocol/replica-messages.ts';
+import { sampleOf, skipUnlessLong } from '../../../support/long-suite.ts';
 import { testSeed } from '../../../support/seed.ts';
 import { SimulatedCluster, textValue } from '../../../support/simulated-cluster.ts';
 import { textRecord } from '../../../unit/model/samples.ts';
@@ -59,14 +60,14 @@ async function start(bytesPerSecond: number, nodes = 3) {
 }
 
 describe('a sustained load that exceeds the throughput of a disk', () => {
-  for (const [name, variant] of Object.entries(variants)) {
+  for (const [name, variant] of sampleOf(Object.entries(variants))) {
     it(`stays within the limits, is reported and is caught up, with ${name}`, async () => {
       assert.deepEqual(await probeSlowDisks(testSeed, { ...usual, ...variant }), []);
     });
   }
 });
 
-describe('a burst that fills the quotas of all coordinators', () => {
+describe('a burst that fills the quotas of all coordinators', { skip: skipUnlessLong }, () => {
   for (const [bytesPerSecond, timeoutMs] of [
     [125 * mebibyte, 2_000],
     [8 * mebibyte, 30_000],
