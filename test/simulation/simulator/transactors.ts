@@ -147,6 +147,8 @@ export class Transactors {
     for (const by of nodes) {
       let outcome: TransactionOutcome | undefined;
       for (let tries = 0; tries < probeTriesMax && outcome !== 'applied'; tries++) {
+        // A slow frame can mark a replica down, and calls then fail at once until the frame arrives.
+        if (tries > 0) await time.sleep(1_000);
         const steps = prefixes.slice(0, 3).map((prefix) => {
           const key = encodeText(`${prefix}probe ${by} ${time.nowMs}`);
           return { key, kind: 'put', condition: 'absent' } as const;
