@@ -34,8 +34,6 @@ export interface CapacityLimits {
   readonly proposalsMax: number;
   /** Keys with an intent on a replica. This exceeds its share of the keys that the coordinators admit. */
   readonly intentsMax: number;
-  /** Keys of the transactions that a coordinator runs at once. That keeps a few cores busy for under a second. */
-  readonly transactionKeysRunningMax: number;
   readonly readRepairsInFlightMax: number;
   /** Keys that read repair has queued for, or is comparing with, one replica. */
   readonly comparedKeysMax: number;
@@ -73,7 +71,6 @@ export const defaultCapacity: CapacityLimits = {
   latchWaitersMax: 1_024,
   proposalsMax: 10_000,
   intentsMax: 4 * requestsInFlightMax,
-  transactionKeysRunningMax: 256,
   readRepairsInFlightMax: 256,
   comparedKeysMax: 4_096,
   cachedBallotsMax: 4_096,

@@ -25,8 +25,6 @@ export interface NodeGateInit extends LaneInit {
 /** A read that times out leaves nothing unknown, so a burst of reads may fill the pipeline. */
 const readsInitial = 2_048;
 const writesInitial = 256;
-/** A transaction takes as much work as 3 to 100 other writes. */
-const transactionsInitial = 8;
 const waitFractionMax = 1 / 2;
 /** Fewer calls are too coarse a sample. This many keep the error near 25%. */
 const sampleCallsMin = 16;
@@ -51,8 +49,8 @@ export class NodeGate {
 
   constructor(init: NodeGateInit) {
     this.#init = init;
-    const writes = Array.from({ length: 6 }, () => new Lane(init, writesInitial));
-    this.#lanes = [new Lane(init, readsInitial), ...writes, new Lane(init, transactionsInitial)];
+    const writes = Array.from({ length: 7 }, () => new Lane(init, writesInitial));
+    this.#lanes = [new Lane(init, readsInitial), ...writes];
   }
 
   /** The number of calls without a response, including held and abandoned ones. */

@@ -63,11 +63,9 @@ import {
   IntentTally,
   successorOf,
 } from './transaction-core.ts';
-import type { TransactionQueue } from './transaction-queue.ts';
 
 /** The parts of the coordinator that a transaction uses. */
 export interface TransactionHost extends KeyOperations {
-  readonly transactionQueue: TransactionQueue;
   completePaxosRound(key: Uint8Array): Promise<unknown>;
 }
 
@@ -95,12 +93,9 @@ const conflictMessage =
 export class Transaction {
   readonly #context: OperationContext;
   readonly #host: TransactionHost;
-  readonly #queue: TransactionQueue;
   readonly #steps: readonly TransactionStep[];
   readonly #deadlineMs: number;
   readonly #isDeleteOnly: boolean;
-  /** Its share of the queue, in which the decision counts as a key. */
-  readonly #keyCount: number;
   /** The intents that the current attempt has sent, with their recipients. */
   readonly #sent = new Map<Intent, Set<string>>();
   /** The keys for which a replica has reported a Paxos proposal. */
@@ -120,21 +115,18 @@ export class Transaction {
   ) {
     this.#context = context;
     this.#host = host;
-    this.#queue = host.transactionQueue;
     this.#steps = steps;
     this.#deadlineMs = context.clock.monotonicMs() + timeoutMs;
-    this.#keyCount = steps.length + 1;
     this.#isDeleteOnly = steps.every(({ write }) => write?.value === undefined);
   }
 
   /** @throws QuorateError as a conditional write, but without an `attempt`: no retry can resume a transaction. */
   async run(): Promise<TransactionResult> {
     const { clock, counts } = this.#context;
-    const attempt = () => this.#attempt().finally(() => this.#withdraw());
     try {
       for (;;) {
         const beganMs = clock.monotonicMs();
-        const result = await this.#queue.run(this.#keyCount, this.#leftMs() / 2, attempt);
+        const result = await this.#attempt().finally(() => this.#withdraw());
         if (result !== undefined) return result;
         counts.transactionRestarts++;
         await this.#backOff(clock.monotonicMs() - beganMs);
@@ -170,7 +162,7 @@ export class Transaction {
     const decisionKey =
       written &&
       decisionKeyOf(ring.current.partitioner.tokenOf(written.key), Buffer.from(requestId, 'hex'));
-    const read = await this.#queue.awaitReads(this.#keyCount, this.#read(decisionKey));
+    const read = await this.#read(decisionKey);
     if ('isApplied' in read) return read;
     const { bases, decision } = read;
     const records = decision && this.#recordsAfter(bases, requestId);

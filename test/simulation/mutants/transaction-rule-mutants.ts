@@ -635,11 +635,6 @@ export const transactionRuleMutants: readonly ScenarioMutant[] = [
       ),
     ],
     [
-      'keeps a transaction in the queue while it waits for a blocked key',
-      'lets others start',
-      edit('src/server/transactions/transaction-queue.js', 'readMsMax = 400', 'readMsMax = 9_000'),
-    ],
-    [
       'lets every list wait for a stuck intent',
       'does not queue behind the lists',
       edit(replica, '=> isStuck', '=> false'),
@@ -658,13 +653,6 @@ export const transactionRuleMutants: readonly ScenarioMutant[] = [
       'sends the value to every waiting get at once',
       'do not all copy the value',
       edit(replica, 'waitingValuesMax = 8', 'waitingValuesMax = Infinity'),
-    ],
-  ]),
-  ...foundBy('load', [
-    [
-      'runs all admitted transactions at once',
-      'in a burst that is too large',
-      edit('src/base/capacity-limits.js', 'RunningMax: 256', 'RunningMax: Infinity'),
     ],
   ]),
   ...foundBy('receipts.slow', [

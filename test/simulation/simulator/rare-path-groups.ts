@@ -440,12 +440,6 @@ export const rarePathGroups: readonly Group[] = [
     ],
   },
   {
-    name: 'transactions with low capacity limits',
-    isInCi: true,
-    run: safety({ ...transactions, faults: 0, durationMs: 1_000, capacityDivisor: 256 }),
-    paths: ['limit: transaction waits for its turn'],
-  },
-  {
     name: 'transactions on expiring keys, during GC rounds',
     isInCi: true,
     run: safety({ ...transactions, faults: 0, gcAgeMs: 700, expiring: 0.7, ttlMsMax: 300 }),

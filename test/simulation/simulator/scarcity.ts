@@ -24,7 +24,6 @@ const minimums: Record<keyof CapacityLimits, readonly [atStart: number, inOverlo
   startedWriteBytesMax: [64 * kibibyte, kibibyte],
   waitingWriteShareBytes: [1_024 * kibibyte, 2 * kibibyte],
   intentsMax: [1_024, 2],
-  transactionKeysRunningMax: [8, 1],
   latchWaitersMax: [32, 1],
   proposalsMax: [1_024, 1],
   readRepairsInFlightMax: [1],

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { defaultCapacity } from '../../../../src/base/capacity-limits.ts';
-import { textValue } from '../../../support/simulated-cluster.ts';
 import { fastGc, first, holders, outsider, put, putBoth, remove, Scene, second } from './scene.ts';
 
 /** Leaves the replicas only the reserve of their disks, and waits until all nodes know. */
@@ -104,21 +103,6 @@ describe('a transaction on unshared keys', () => {
       outcomes,
       calls.map((_, index) => (index < 8 ? 'applied' : 'not applied')),
     );
-  });
-
-  it('commits in a burst that is too large for the links, whose excess is refused as not applied', async () => {
-    const scene = await Scene.start();
-    const { cluster, time } = scene;
-    for (const node of holders) cluster.network.throttle(outsider, node, 200_000);
-    const calls = Array.from({ length: 40 }, (_, caller) => {
-      const steps = Array.from({ length: 64 }, (_, key) => ({
-        key: Uint8Array.of(first, caller, key),
-        write: { value: textValue('new') },
-      }));
-      return scene.begin(steps, outsider, 4_000);
-    });
-    const outcomes = await time.settle(Promise.all(calls));
-    assert.deepEqual(new Set(outcomes), new Set(['applied', 'not applied']));
   });
 
   for (const step of ['read', 'intend', 'validate', 'decide', 'store'] as const) {

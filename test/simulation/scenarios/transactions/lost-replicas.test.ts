@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
-import { defaultCapacity } from '../../../../src/base/capacity-limits.ts';
 import { allTokens } from '../../../../src/model/token-set.ts';
 import { copyIntents } from '../../../../src/server/repair/copy-intents.ts';
 import { planLeave } from '../../../../src/server/ring/ring-plan.ts';
@@ -82,8 +81,7 @@ describe('a ring change', () => {
 
 describe('a copy of intents', () => {
   it('spans several pages, and skips those that a local record supersedes', async () => {
-    const capacity = { ...defaultCapacity, transactionKeysRunningMax: 1_024 };
-    const scene = await Scene.start({ capacity });
+    const scene = await Scene.start();
     const missed = scene.lose({ step: ['intend', 'validate'], to: 'replica2' });
     scene.hold({ step: 'decide' });
     const keys = Array.from({ length: 9 * 64 }, (_, index) =>

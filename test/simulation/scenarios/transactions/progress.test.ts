@@ -1,7 +1,6 @@
 /** Situations in which a transaction, or a request beside one, must still succeed. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { defaultCapacity } from '../../../../src/base/capacity-limits.ts';
 import { everything, type KeyRange, rangeOfKey } from '../../../../src/model/key-range.ts';
 import { clockAtMs } from '../../../../src/model/version.ts';
 import { textValue } from '../../../support/simulated-cluster.ts';
@@ -106,14 +105,6 @@ describe('beside a blocked key', () => {
     await scene.leaveTombstone(second);
     await scene.collect(30);
     assert.equal(scene.cluster.gcThresholdOf('replica0', second), 0n);
-  });
-
-  it('a transaction that waits for the key lets others start', async () => {
-    const capacity = { ...defaultCapacity, transactionKeysRunningMax: 1 };
-    const scene = await Scene.start({ capacity });
-    await scene.storeHalf();
-    void scene.begin([put(second, 'newer')]);
-    assert.equal(await scene.transact([put(30, 'new')], outsider, 1_000), 'applied');
   });
 
   it('waiting gets do not all copy the value at once', async () => {

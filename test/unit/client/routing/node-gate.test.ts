@@ -1,9 +1,7 @@
 /** The estimates by which a gate refuses calls. `lane.test.ts` covers the calls that it holds back. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { CallAttempt } from '../../../../src/client/routing/call-attempt.ts';
 import { NodeGate } from '../../../../src/client/routing/node-gate.ts';
-import { outgoingRequest } from '../../../../src/wire/codecs/outgoing-request.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 
 /** A gate whose number of pending calls is scripted. */
@@ -44,23 +42,6 @@ describe('a node gate', () => {
     assert.deepEqual(
       [500, 1_000, 1_700].map((withinMs) => at(800).isTooBusyFor(withinMs)),
       [true, true, false],
-    );
-  });
-
-  it('sends only a few transactions of a burst before it has measured the node', () => {
-    const clock = new SimulatedHost(new SimulatedTime());
-    const sent: CallAttempt[] = [];
-    const send = (attempt: CallAttempt) => void sent.push(attempt);
-    const gate = new NodeGate({ clock, roundTripMs: () => 2, passed: () => sent.length, send });
-    const times = { queuedAtMs: clock.monotonicMs(), deadlineMs: clock.monotonicMs() + 2_000 };
-    const put = outgoingRequest('put', 'a', undefined, 'QUORUM', {});
-    for (let index = 0; index < 100; index++) {
-      for (const outgoing of [put, { ...put, transaction: Buffer.alloc(1) }])
-        gate.add({ ...times, outgoing } as CallAttempt);
-    }
-    assert.deepEqual(
-      [sent.length, sent.filter(({ outgoing }) => outgoing.transaction).length],
-      [108, 8],
     );
   });
 
