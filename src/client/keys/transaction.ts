@@ -57,8 +57,7 @@ export async function transaction<Result>(
       await pause(calls, Math.min(jitteredBackoffMs(calls, tries - 1), leftMs(rerunMs)), signal);
     const run = new Run(context, { leftMs, error });
     const [ended] = await Promise.allSettled([run.execute(work)]);
-    // A run that has caught the failure of a read knows nothing of that key, so it cannot be validated.
-    if (run.failedRead !== undefined) throw run.failedRead;
+    if (run.failure !== undefined) throw run.failure;
     const steps = ended.status === 'fulfilled' ? ended.value.steps : run.steps(false);
     if (steps.length > 0 && !(await commit(context, steps, leftMs())).applied) continue;
     if (ended.status === 'rejected') throw ended.reason;
@@ -74,7 +73,8 @@ function refuseOptions(method: string, [options]: readonly unknown[]): void {
 
 /** One call of the callback. */
 class Run {
-  failedRead: unknown;
+  /** The error of a read, or the timeout. Such a run cannot be validated, even if its callback has caught the error. */
+  failure: unknown;
   readonly #context: TransactContext;
   readonly #deadline: Deadline;
   readonly #keys = new Map<string, KeyState>();
@@ -100,7 +100,12 @@ class Run {
     const hasEnded = await awaitWithin(calls.clock, running, limitMs).finally(() => {
       this.#isOver = true;
     });
-    if (!hasEnded) throw this.#deadline.error();
+    if (!hasEnded) {
+      // A pending read ends at the same deadline, and its error names the cause.
+      await Promise.allSettled(this.#keys.values().map(({ reading }) => reading));
+      this.failure ??= this.#deadline.error();
+      throw this.failure;
+    }
     const result = await running;
     const inheriting = this.#keys.values().filter(({ writes: [first] }) => {
       return first?.value && (first.keepTtl ?? (first.ttlMs ?? first.expireTimeMs) === undefined);
@@ -166,7 +171,7 @@ class Run {
       response.entry(),
     );
     state.read = await state.reading.catch((error: unknown) => {
-      this.failedRead ??= error;
+      this.failure ??= error;
       throw error;
     });
     return state.read;

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { text } from '../../../../src/client/index.ts';
 import { connectClient } from '../../../support/simulated-client.ts';
+import { SimulatedHost } from '../../../support/simulated-time.ts';
 import { first, holders, Scene, second } from './scene.ts';
 
 const [a, b] = [Uint8Array.of(first), Uint8Array.of(second)];
@@ -71,6 +72,17 @@ describe('the typed client', () => {
     await assert.rejects(time.settle(call), { code: 'WRITE_TIMEOUT', mayHaveApplied: false });
     assert.equal(time.nowMs - startMs, 2_000);
     assert.equal(await scene.get(first), 'old');
+  });
+
+  it('does not validate the reads of a hanging callback if its timer fires early', async () => {
+    const scene = await Scene.start();
+    const host = new SimulatedHost(scene.time);
+    const schedule = host.schedule.bind(host);
+    host.schedule = (delayMs, callback) =>
+      schedule(delayMs > 1_000 ? delayMs - 0.5 : delayMs, callback);
+    const client = await scene.time.settle(connectClient(scene.cluster, {}, host));
+    const call = client.transaction((tx) => tx.get(b).then(() => new Promise(() => undefined)));
+    await assert.rejects(scene.time.settle(call), /timed out before its commit/);
   });
 
   it('refuses options that tx.get and tx.view would ignore', async () => {
