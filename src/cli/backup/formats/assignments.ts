@@ -101,8 +101,9 @@ function unquotedProblem(statement: string, value: string, line: number): string
 
 /** Such a line may open a quote too, as in `declare -x pem="`. */
 function otherLineProblem(statement: string, line: number): string {
-  const [, quote = '', rest = ''] = /[=:][ \t]*(["'`])(.*)/s.exec(statement) ?? [];
-  return unquotedProblem('', rest.includes(quote) ? '' : quote, line) ?? 'it is not NAME=value';
+  const withoutClosed = statement.replace(/[=:][ \t]*(["'`]).*?(?<!\\)\1/gs, '');
+  const [, quote = ''] = /[=:][ \t]*(["'`])/.exec(withoutClosed) ?? [];
+  return unquotedProblem('', quote, line) ?? 'it is not NAME=value';
 }
 
 function unquoteAsPython(quoted: string): string {

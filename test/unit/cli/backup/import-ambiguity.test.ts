@@ -128,6 +128,7 @@ const ambiguous: readonly (readonly [string, string, ...(readonly [Options, Valu
     [{ ...headerless, delimiter: ',' }, { 'price:a;1': '50' }],
   ],
   ['in', 'a="|"\n', [{ ...headerless, ...unquoted, delimiter: '|' }, { 'a="': '"' }]],
+  ['in', '"Smith; John",42\n', [headerless, { 'Smith; John': '42' }]],
   ['in', 'a,"x|y"\n', [{ ...headerless, delimiter: ',' }, { a: 'x|y' }]],
   [
     'in',
@@ -358,6 +359,8 @@ describe('an import', () => {
       ['in', 'key|value|note\na|first\nsecond|n\n', { format: 'unquoted', delimiter: '|' }],
       ['in', 'key\tvalue\tnote\na\tfirst\\\nsecond\tn\n', { format: 'escaped' }],
       ['in.env', 'ok=1\ndeclare -x pem="-----BEGIN\nAbCd=\n-----END"\n', {}],
+      ['in.env', 'ok=1\ndeclare -x a="1" pem="-----BEGIN\nAbCd=\n-----END"\n', {}],
+      ['in.env', 'ok=1\ndeclare -x pem="a\\"b\nAbCd=\n-----END"\n', {}],
       ['in.env', 'ok=1\npem:  "-----BEGIN\nAbCd=\n-----END"\n', {}],
       ['in.env', 'ok=1\npem="-----BEGIN\nAbCd=\n-----END\n', {}],
       ['in', 'ok=1\npem="-----BEGIN\nAbCd=\n-----END\n', { format: 'env' }],
