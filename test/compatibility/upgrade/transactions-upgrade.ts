@@ -34,6 +34,8 @@ export async function assertNoTransactions(
     .map(
       (node) => `${node} ${isUp(node) ? 'runs Quorate .* upgrade it first' : 'cannot be reached'}`,
     );
+  const old = cluster.names.find((node) => !cluster.isUpgraded(node) && isUp(node));
+  if (old) assert.match((await run(cluster, old, enable)).stderr, /upgrade every node first/);
   if (upgraded[0] === undefined || obstacles.length === 0) return;
   const { code, stderr } = await run(cluster, upgraded[0], enable);
   assert.match(stderr, new RegExp(obstacles.join('|')));

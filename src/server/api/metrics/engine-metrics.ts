@@ -31,9 +31,11 @@ export async function writeEngine(text: PrometheusText, engine: EngineService): 
   text.gauge('quorate_membership_current', 'Whether ZooKeeper, if configured, is reachable.', [
     [health.isMembershipCurrent],
   ]);
-  text.gauge('quorate_keys', 'Keys that the node holds, tombstones included.', [
-    [Number(cluster.entries)],
-  ]);
+  text.gauge(
+    'quorate_keys',
+    'Keys that the node holds, including tombstones. Each transaction leaves one.',
+    [[Number(cluster.entries)]],
+  );
   writeIntegrity(text, cluster);
   text.gauge(
     'quorate_rebuilding',
