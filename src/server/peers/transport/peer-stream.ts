@@ -15,6 +15,7 @@ import {
   type JoinResponse,
   PeerServiceService,
 } from '../../../../generated/quorate/internal/v1/peer.ts';
+import { windowBytes } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { ClientConnection } from '../../../model/client-connection.ts';
 import { resolvedTarget } from '../../../runtime/grpc-resolver.ts';
@@ -171,6 +172,7 @@ const connectionOptions: ChannelOptions = {
   ...messageLimits,
   'grpc.enable_channelz': 0,
   'grpc.enable_retries': 0,
+  'grpc-node.flow_control_window': windowBytes,
   'grpc.use_local_subchannel_pool': 1,
   'grpc.enable_http_proxy': 0,
   'grpc.service_config_disable_resolution': 1,

@@ -196,6 +196,14 @@ describe('the client listener', () => {
 
   it('also counts complete messages whose streams have not ended', () => givesUpOne(0));
 
+  it('lets 1 MiB be in transit, on a stream and on the connection', async () => {
+    const session = connectHttp2(`http://127.0.0.1:${port}`);
+    await once(session, 'remoteSettings');
+    await until('the window has grown', () => session.state.remoteWindowSize === 1_048_576);
+    assert.equal(session.remoteSettings.initialWindowSize, 1_048_576);
+    session.close();
+  });
+
   it('advertises its header size limit', async () => {
     const session = connectHttp2(`http://127.0.0.1:${port}`);
     const [settings]: { maxHeaderListSize?: number }[] = await once(session, 'remoteSettings');
