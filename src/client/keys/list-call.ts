@@ -18,6 +18,8 @@ export class ListCall<Item> implements StreamingCall<ListResponse, Item> {
   #remaining: number;
   /** Whether the node has counted an omitted entry towards the limit of the current stream. */
   #hasOmitted = false;
+  /** Most lists fit in one page, and a stream would cost more than their keys. */
+  #needsStream = false;
 
   /**
    * @param request a `limit` of 0 means no limit.
@@ -35,7 +37,14 @@ export class ListCall<Item> implements StreamingCall<ListResponse, Item> {
     while (this.#remaining > 0) {
       this.#hasOmitted = false;
       const limit = Number.isFinite(this.#remaining) ? this.#remaining : 0;
-      yield* node.list({ ...this.#request, limit }, signal);
+      const request = { ...this.#request, limit };
+      const page = this.#needsStream ? undefined : await node.listPage?.(request, signal);
+      if (page === undefined) yield* node.list(request, signal);
+      else {
+        this.#needsStream = page.hasMore;
+        yield page;
+        if (page.hasMore) continue;
+      }
       if (limit === 0 || !this.#hasOmitted) return;
     }
   }

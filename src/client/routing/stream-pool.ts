@@ -1,3 +1,4 @@
+import type { ListPage, ListRequest } from '../../../generated/quorate/v1/key_value.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { abortWith, onAbort } from '../../runtime/on-abort.ts';
 import { stoppedResponding } from './attempt-failures.ts';
@@ -17,8 +18,11 @@ const progressMsMax = 10_000;
 /** A running watch is usually idle, so its node is probed only at this interval. */
 const watchIdleMs = 2_000;
 
-/** A node's server-streaming calls. */
-export type Streams = Pick<Connection, 'list' | 'watch'>;
+/** A node's lists and watches. */
+export interface Streams extends Pick<Connection, 'list' | 'watch'> {
+  /** Reads the first keys of a list without a stream; `undefined` if the connection cannot. @throws QuorateError */
+  listPage?(request: ListRequest, signal: AbortSignal): Promise<ListPage | undefined>;
+}
 
 /** The link that a `StreamPool` belongs to. */
 export interface StreamPoolInit {

@@ -1,11 +1,15 @@
 /** Encodes and decodes the calls in a PipelineRequest. */
 import { type BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
+import { ListRequest } from '../../../generated/quorate/v1/key_value.ts';
 import { asBuffer } from '../../base/bytes.ts';
+import { timeoutMsMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
+import type { ListQuery } from '../../model/range-request.ts';
 import type { KeyRequest } from '../../model/request.ts';
 import { bytes, strictReader, varint } from '../protobuf/protobuf.ts';
 import { type OutgoingRequest, writeRequest } from './outgoing-request.ts';
-import { decodeRequest, decodeRequestIn, type KeyRequestKind } from './request-codec.ts';
+import { decodeList } from './range-proto.ts';
+import { decodeRequest, decodeRequestIn } from './request-codec.ts';
 
 const callTag = bytes(1);
 const kinds = [
@@ -17,6 +21,7 @@ const kinds = [
   undefined,
   'increment',
   'expire',
+  'list',
 ] as const;
 const kindTags = {
   get: bytes(2),
@@ -24,7 +29,16 @@ const kindTags = {
   delete: bytes(4),
   increment: bytes(6),
   expire: bytes(7),
+  list: bytes(8),
 } as const;
+
+/** A call as a client sends it. */
+export type OutgoingCall =
+  OutgoingRequest | { readonly kind: 'list'; readonly request: ListRequest };
+
+/** A call as a node receives it. */
+export type PipelinedRequest = KeyRequest | { readonly kind: 'list'; readonly query: ListQuery };
+type Kind = PipelinedRequest['kind'];
 
 /** A received call whose request is not yet decoded. */
 export interface PipelineCall {
@@ -34,7 +48,7 @@ export interface PipelineCall {
   /** Encoded size of the call. */
   readonly bytes: number;
   /** Decodes the request. @throws QuorateError as the equivalent unary call would. */
-  request(): KeyRequest;
+  request(): PipelinedRequest;
 }
 
 /** Iterates over the calls in one message. */
@@ -64,7 +78,7 @@ export class PipelineCallReader {
     const begin = reader.pos;
     let id = 0;
     let timeoutMs = 0;
-    let kind: KeyRequestKind | undefined;
+    let kind: Kind | undefined;
     let start = 0;
     let stop = 0;
     // Protobuf merges consecutive occurrences of the same request field.
@@ -90,23 +104,23 @@ export class PipelineCallReader {
   }
 
   #request(
-    kind: KeyRequestKind | undefined,
+    kind: Kind | undefined,
     start: number,
     stop: number,
     earlier: readonly Buffer[] | undefined,
-  ): KeyRequest {
+  ): PipelinedRequest {
     if (kind === undefined) {
-      const message = 'no request: set one of get, put, delete, increment and expire';
+      const message = 'no request: set one of get, put, delete, increment, expire and list';
       throw QuorateError.invalid('request', message);
     }
-    if (earlier !== undefined) {
-      return decodeRequest(kind, Buffer.concat([...earlier, this.#message.subarray(start, stop)]));
-    }
-    return decodeRequestIn(kind, this.#reader, this.#message, { start, stop });
+    if (earlier === undefined && kind !== 'list')
+      return decodeRequestIn(kind, this.#reader, this.#message, { start, stop });
+    const merged = Buffer.concat([...(earlier ?? []), this.#message.subarray(start, stop)]);
+    return kind === 'list' ? { kind, query: decodeList(merged) } : decodeRequest(kind, merged);
   }
 }
 
-function kindOf(tag: number): KeyRequestKind | undefined {
+function kindOf(tag: number): Kind | undefined {
   return (tag & 7) === 2 ? kinds[tag >>> 3] : undefined;
 }
 
@@ -129,7 +143,7 @@ export class PipelineMessageWriter {
     return this.#bytes;
   }
 
-  add(id: number, call: OutgoingRequest, timeoutMs: number): void {
+  add(id: number, call: OutgoingCall, timeoutMs: number): void {
     writeCall(this.#writer, id, call, timeoutMs);
     this.#bytes += callBytes(call);
   }
@@ -142,7 +156,9 @@ export class PipelineMessageWriter {
 }
 
 /** Roughly how many bytes a call takes in a message. */
-export function callBytes({ key, value }: OutgoingRequest): number {
+export function callBytes(call: OutgoingCall): number {
+  if (call.kind === 'list') return 2 * overheadBytes;
+  const { key, value } = call;
   if (value === undefined) return key.length + overheadBytes;
   const valueBytes = 'text' in value ? value.text.length : value.encoded.length;
   return key.length + valueBytes + overheadBytes;
@@ -154,15 +170,16 @@ const overheadBytes = 32;
 export function writeCall(
   writer: BinaryWriter,
   id: number,
-  request: OutgoingRequest,
+  call: OutgoingCall,
   timeoutMs: number,
 ): void {
   writer.uint32(callTag).fork();
   writer.uint32(varint(1)).uint32(id);
-  writer.uint32(kindTags[request.kind]).fork();
-  writeRequest(writer, request);
+  writer.uint32(kindTags[call.kind]).fork();
+  if (call.kind === 'list') ListRequest.encode(call.request, writer);
+  else writeRequest(writer, call);
   writer.join();
-  writer.uint32(varint(5)).uint32(timeoutMs);
+  writer.uint32(varint(5)).uint32(Math.min(timeoutMs, timeoutMsMax));
   writer.join();
 }
 

@@ -16,7 +16,7 @@ export interface FailedCall {
 
 const registers = ['cas/a', 'cas/b'];
 
-/** CAS, TTL, lock, counter and watch traffic from several clients, and the checks on its results. */
+/** CAS, TTL, list, lock, counter and watch traffic from several clients, and the checks on its results. */
 export class UpgradeTraffic {
   /** Labels the failures of calls that start now. */
   phase = 'before';
@@ -44,6 +44,7 @@ export class UpgradeTraffic {
     this.#loops = clients.flatMap((client, index) => [
       ...registers.map((key) => this.#repeat('cas', () => this.#swap(client, `${index}`, key))),
       this.#repeat('ttl', () => this.#expire(client)),
+      this.#repeat('list', () => this.#list(client, `listed/${index}/`)),
       this.#repeat('lock', () => client.lock('job', (lock) => this.#hold(lock))),
     ]);
     this.#loops.push(this.#repeat('aged', () => this.#increment(agedCounter)));
@@ -57,7 +58,7 @@ export class UpgradeTraffic {
   /** Waits until every kind of call has run several more times. */
   async progress(): Promise<void> {
     const count = (kind: string) => this.attempts.get(kind) ?? 0;
-    const targets = Object.entries({ cas: 20, ttl: 4, lock: 4, aged: 2, shared: 20 }).map(
+    const targets = Object.entries({ cas: 20, ttl: 4, list: 4, lock: 4, aged: 2, shared: 20 }).map(
       ([kind, more]) => [kind, count(kind) + more] as const,
     );
     await until(
@@ -150,6 +151,17 @@ export class UpgradeTraffic {
     const { expireTimeMs = 0 } = await client.getEntry(key);
     await sleep(Math.max(0, Math.min(1_000, expireTimeMs + 20 - Date.now())));
     assert.equal(await client.get(key), undefined);
+  }
+
+  async #list(client: QuorateClient, prefix: string): Promise<void> {
+    const value = `${++this.#sequence}`;
+    const written = ['a', 'b'].map((name) => [prefix + name, value] as const);
+    await Promise.all(written.map(([key]) => client.put(key, value)));
+    const listed = await Array.fromAsync(client.list({ prefix }));
+    assert.deepEqual(
+      listed.map((entry) => [entry.key, entry.value]),
+      written,
+    );
   }
 
   async #hold({ token }: { token: string }): Promise<void> {

@@ -118,7 +118,7 @@ export class FakeNode {
   plans: Plan[] = [];
   /** The behaviour when `plans` is empty. */
   habit: Plan = 'answer';
-  /** The calls received, grouped by message. */
+  /** The calls received, except lists, grouped by message. */
   readonly messages: Arrived[][] = [];
   /** Its lists and watches, which a test answers. */
   readonly lists: FakeResponses<ListRequest, ListResponse>[] = [];
@@ -252,8 +252,14 @@ export class FakeNode {
 
   #onMessage(stream: FakeStream, message: Buffer): boolean {
     const { calls } = PipelineRequest.decode(message);
-    this.messages.push(calls);
+    this.messages.push(calls.filter(({ request }) => request?.$case !== 'list'));
     for (const call of calls) {
+      // Like 2.0.0, this node has lists only as streams, which tests can script.
+      if (call.request?.$case === 'list') {
+        const answer = toldBy(QuorateError.invalid('request', 'no request'));
+        queueMicrotask(() => stream.answer({ id: call.id, answer }));
+        continue;
+      }
       const plan = this.plans.shift() ?? this.habit;
       if (plan === 'silence') continue;
       const answer = plan === 'answer' ? this.#do(call) : toldBy(plan);
@@ -267,7 +273,7 @@ export class FakeNode {
   }
 
   #do({ request }: Arrived): PipelineAnswer['answer'] {
-    const key = String(request?.value.keyForm?.value);
+    const key = keyOf(request);
     const { store, writes } = this.#cluster;
     if (request?.$case === 'put') {
       const value = String(request.value.valueForm?.value);
@@ -284,6 +290,11 @@ export class FakeNode {
     const found = { found: value !== undefined, valueForm, expireTime: undefined };
     return { $case: 'get', value: { ...done, ...found } };
   }
+}
+
+/** The key of a pipelined call, as text. */
+export function keyOf(request: Arrived['request']): string {
+  return request?.$case === 'list' ? '' : String(request?.value.keyForm?.value);
 }
 
 function kept<Item>(list: Item[], item: Item): Item {

@@ -3,10 +3,14 @@ import { ChurnMap } from '../../../base/churn-map.ts';
 import { Execution } from '../../../base/execution.ts';
 import { timeoutMsDefault } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
-import type { CallContext, KeyRequest } from '../../../model/request.ts';
+import type { CallContext } from '../../../model/request.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Logger } from '../../../runtime/logger.ts';
-import { type PipelineCall, PipelineCallReader } from '../../../wire/codecs/pipeline-call-codec.ts';
+import {
+  type PipelineCall,
+  PipelineCallReader,
+  type PipelinedRequest,
+} from '../../../wire/codecs/pipeline-call-codec.ts';
 import {
   type CallResponse,
   encodeResponses,
@@ -18,6 +22,7 @@ import { handlerTimeoutMs, toHandlerError } from '../request/call-context.ts';
 import type { Handlers } from '../request/engine.ts';
 import { type Client, Delivery, type ResponseQuota } from '../request/response-quota.ts';
 import { PipelineWindow } from './pipeline-window.ts';
+import { readListPage } from './read-list-page.ts';
 
 /** The transport of a pipeline session. */
 export interface ServerPipelineStream {
@@ -36,7 +41,7 @@ export interface ServerPipelineStream {
 
 export interface PipelineComponents {
   readonly clock: Clock;
-  readonly handlers: Pick<Handlers, KeyRequest['kind']>;
+  readonly handlers: Pick<Handlers, PipelinedRequest['kind']>;
   readonly logger: Logger;
   readonly responseQuota: ResponseQuota;
   readonly capacity?: CapacityLimits | undefined;
@@ -182,7 +187,7 @@ export class PipelineSession {
     }
   }
 
-  #start(id: number, reserved: number, request: KeyRequest, timeoutMs: number): void {
+  #start(id: number, reserved: number, request: PipelinedRequest, timeoutMs: number): void {
     const onCancel = (cancel: () => void) => {
       this.#open.set(id, cancel);
     };
@@ -190,6 +195,12 @@ export class PipelineSession {
     const execution = methods[kind].isWrite ? new Execution() : undefined;
     const context = { timeoutMs, onCancel, caller: this.#caller, execution };
     const onError = (thrown: unknown) => this.#onError(id, reserved, thrown, execution);
+    if (kind === 'list') {
+      return void readListPage(this.#components, request.query, context).then(
+        (page) => this.#complete(reserved, { id, kind, page }, execution),
+        onError,
+      );
+    }
     try {
       Promise.resolve(this.#components.handlers[kind](request, context)).then(
         (result) => this.#complete(reserved, responseOf(id, kind, result), execution),

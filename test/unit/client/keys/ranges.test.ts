@@ -69,10 +69,11 @@ const spelled = (changes: readonly Change<string>[]) =>
     return change.type === 'delete' ? `${change.key} gone` : change.type;
   });
 
-describe('a list', () => {
+// pipelined-lists.test.ts covers the first page, which needs no stream.
+describe('the stream of a list', () => {
   it('resumes after its last key on another node when its node fails', async () => {
     const cluster = new FakeCluster();
-    const client = await cluster.connect();
+    const client = await cluster.connect({ isPipelining: false });
     const { seen, promise, end } = reader(client.list({ prefix: 'k', limit: 5 }));
     await settlePromises();
     const first = asked(cluster, 'lists');
@@ -93,7 +94,7 @@ describe('a list', () => {
 
   it('completes if its node fails just after the limit is reached', async () => {
     const cluster = new FakeCluster();
-    const client = await cluster.connect();
+    const client = await cluster.connect({ isPipelining: false });
     const { seen, promise, end } = reader(client.list({ limit: 1 }));
     await settlePromises();
     const node = asked(cluster, 'lists');
@@ -128,7 +129,7 @@ describe('a list', () => {
 
   it('applies backpressure and resumes if the node cuts off a slow consumer', async () => {
     const cluster = new FakeCluster(['a']);
-    const client = await cluster.connect();
+    const client = await cluster.connect({ isPipelining: false });
     const [node] = cluster.nodes.values();
     assert.ok(node);
     const listed = client.list({})[Symbol.asyncIterator]();
@@ -151,7 +152,7 @@ describe('a list', () => {
 
   it('returns keys as text or bytes to match its arguments', async () => {
     const cluster = new FakeCluster(['a']);
-    const client = await cluster.connect();
+    const client = await cluster.connect({ isPipelining: false });
     const raw = { entries: [entry(Buffer.of(0xff))] };
     const asText = reader(client.list());
     const asBytes = reader(client.list({ prefix: new Uint8Array() }));

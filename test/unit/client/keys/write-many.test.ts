@@ -1,10 +1,11 @@
 /** `putMany` and `deleteMany` against scripted nodes, in virtual time. */
+
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../../src/base/quorate-error.ts';
 import { BulkWriteError } from '../../../../src/client/keys/bulk-write-error.ts';
 import { QuorateClient } from '../../../../src/client/quorate-client.ts';
-import { FakeCluster } from '../../../support/client/fake-cluster.ts';
+import { FakeCluster, keyOf } from '../../../support/client/fake-cluster.ts';
 
 async function start(names = ['a']) {
   const cluster = new FakeCluster(names);
@@ -127,7 +128,7 @@ describe('putMany', () => {
     await time.settle(client.putMany(entries()));
     node.plans = [new QuorateError('PERMISSION_DENIED', {})];
     const { failures } = await failureOf(client.deleteMany(keys()));
-    const sent = node.calls.map(({ request }) => String(request?.value.keyForm?.value));
+    const sent = node.calls.map(({ request }) => keyOf(request));
     const expected = Array.from(keys(), String);
     assert.deepEqual(sent, [...expected, ...expected]);
     assert.equal(String(failures[0]?.key), '1000');

@@ -275,7 +275,7 @@ describe('the responses of a pipeline', () => {
             assert.deepEqual([got.answer.value.code, got.answer.value.message], [code, message]);
             const read = reader.error(true);
             assert.deepEqual([read.code, read.message], [given.error.code, message]);
-          } else if ('isApplied' in given.result) {
+          } else if (given.kind === 'list' || 'isApplied' in given.result) {
             assert.fail('the answers here are to writes without a condition');
           } else if ('record' in given.result) {
             const wanted = readResultToWire(given.result);

@@ -106,7 +106,7 @@ class ManualPipeline {
     this.session = new PipelineSession(
       {
         clock: new SimulatedHost(this.time),
-        handlers: keyHandlers(coordinator, keeperOf(ringOf('a'))),
+        handlers: { ...keyHandlers(coordinator, keeperOf(ringOf('a'))), list: () => [] },
         logger: silentLogger,
         responseQuota: this.responseQuota,
       },

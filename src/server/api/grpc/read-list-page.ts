@@ -1,0 +1,54 @@
+/** Serves a list in a pipeline, which has room for one response: the first keys, and whether more may follow. */
+
+import type { ListQuery } from '../../../model/range-request.ts';
+import type { CallContext } from '../../../model/request.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { encodeListed } from '../../../wire/codecs/listed-codec.ts';
+import type { EncodedListPage } from '../../../wire/codecs/pipeline-response-codec.ts';
+import type { Handlers } from '../request/engine.ts';
+
+/** The page ends with the part that reaches this size. A larger part comes alone, or not at all. */
+const pageBytes = 256 * 1024;
+/** It also ends this long after its first part, so that a slow scan does not withhold its keys. */
+const gatherMsMax = 100;
+
+/** Reads through the handler of the List stream. At the timeout, the page has the keys that were found so far. */
+export function readListPage(
+  { clock, handlers }: { readonly clock: Clock; readonly handlers: Pick<Handlers, 'list'> },
+  query: ListQuery,
+  { caller, onCancel, timeoutMs }: CallContext,
+): Promise<EncodedListPage> {
+  const { promise, resolve, reject } = Promise.withResolvers<EncodedListPage>();
+  const parts: Buffer[] = [];
+  let cancel: (() => void) | undefined;
+  let isEnded = false;
+  const end = (hasMore: boolean): void => {
+    isEnded = true;
+    resolve({ parts, hasMore });
+    cancel?.();
+  };
+  const timers = [clock.schedule(timeoutMs, () => end(true))];
+  const gather = async (): Promise<void> => {
+    let bytes = 0;
+    // Leaving the loop would count as a cancelled call. After `end`, the handler stops by itself.
+    for await (const part of handlers.list(query, {
+      caller,
+      onCancel: (given) => (cancel = given),
+    })) {
+      if (isEnded) continue;
+      const encoded = encodeListed(part);
+      if (bytes === 0) timers.push(clock.schedule(gatherMsMax, () => end(true)));
+      if (bytes === 0 || encoded.length <= pageBytes) parts.push(encoded);
+      bytes += encoded.length;
+      if (bytes >= pageBytes) end(true);
+    }
+    end(false);
+  };
+  onCancel?.(() => end(true));
+  void gather()
+    .catch(reject)
+    .then(() => {
+      for (const timer of timers) timer.cancel();
+    });
+  return promise;
+}
