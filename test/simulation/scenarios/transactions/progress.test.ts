@@ -68,6 +68,20 @@ describe('a transaction commits', () => {
   });
 });
 
+it('a read hedges if the replica that it must include no longer holds the key', async () => {
+  const scene = await Scene.start();
+  scene.hold({ step: 'read', to: 'replica1' });
+  scene.hold({ step: 'read', to: 'replica2' });
+  const request = { key: Uint8Array.of(second), level: 'QUORUM', isExplained: false } as const;
+  const { coordinator } = scene.parts('replica0');
+  const read = coordinator.get({ ...request, timeoutMs: 2_000, asked: outsider });
+  const failed = assert.rejects(read, { code: 'READ_TIMEOUT' });
+  const before = scene.sent.length;
+  await scene.time.advance(100);
+  assert.equal(scene.sent.length, before + 1);
+  await scene.time.settle(failed);
+});
+
 describe('beside a blocked key', () => {
   it('a list that ends before the key succeeds', async () => {
     const scene = await Scene.start();
