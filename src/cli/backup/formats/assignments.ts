@@ -101,7 +101,7 @@ function unquotedProblem(statement: string, value: string, line: number): string
 
 /** Such a line may open a quote too, as in `declare -x pem="`. */
 function otherLineProblem(statement: string, line: number): string {
-  const withoutClosed = statement.replace(/[=:][ \t]*(["'`]).*?(?<!\\)\1/gs, '');
+  const withoutClosed = statement.replace(/[=:][ \t]*(?:".*?(?<!\\)"|'.*?'|`.*?`)/gs, '');
   const [, quote = ''] = /[=:][ \t]*(["'`])/.exec(withoutClosed) ?? [];
   return unquotedProblem('', quote, line) ?? 'it is not NAME=value';
 }

@@ -371,7 +371,7 @@ describe('an import', () => {
   });
 
   it('skips a line of .env that is no assignment, if its quotes are closed', async () => {
-    const { values, code } = await read('in.env', 'declare -x KEY="YWJj=="\nok=1\n');
+    const { values, code } = await read('in.env', `declare -x KEY="YWJj==" dir='C:\\'\nok=1\n`);
     assert.deepEqual([values, code], [{ ok: '1' }, 4]);
   });
 
