@@ -68,7 +68,7 @@ export class Http2Keepalive {
     }
     const { bytesWritten } = session.socket;
     const deliveryMs = (bytesWritten - this.#deliveredBytes) / bytesPerMsMin;
-    this.#closeIfSilent(Math.min(silenceMsMin + deliveryMs, silenceMsMax), 0);
+    this.#closeIfSilent(Math.min(silenceMsMin + deliveryMs, silenceMsMax), 0, 1);
     const onAcknowledged = (error: Error | null): void => {
       if (error !== null) return;
       this.#deliveredBytes = bytesWritten;
@@ -80,14 +80,16 @@ export class Http2Keepalive {
   }
 
   /** Counts checks, not elapsed time: after an event loop stall, timers fire before sockets are read. */
-  #closeIfSilent(timeoutMs: number, silentMs: number): void {
+  #closeIfSilent(timeoutMs: number, silentMs: number, checks: number): void {
     const session = this.#session;
     if (silentMs + checkEveryMs > timeoutMs) return this.#destroy();
     const { bytesRead } = session.socket;
     this.#timer = this.#clock.schedule(checkEveryMs, () => {
       if (session.destroyed) return;
       const isSilent = session.socket.bytesRead === bytesRead;
-      this.#closeIfSilent(timeoutMs, isSilent ? silentMs + checkEveryMs : 0);
+      // Window updates are too rare to show the client of a slow upload that this node is alive.
+      if (checks % (pingEveryMs / checkEveryMs) === 0) session.ping(() => undefined);
+      this.#closeIfSilent(timeoutMs, isSilent ? silentMs + checkEveryMs : 0, checks + 1);
     });
   }
 
