@@ -1,6 +1,6 @@
 /** The failures of attempts whose node did not respond. */
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { AnyAttempt } from './call-attempt.ts';
+import type { CallAttempt } from './call-attempt.ts';
 
 /** The error of an attempt whose connection has ended. */
 export function connectionFailed(cause: QuorateError, mayHaveApplied: boolean): QuorateError {
@@ -15,7 +15,7 @@ export function stoppedResponding(mayHaveApplied: boolean): QuorateError {
 }
 
 /** Fails attempts that were taken from a queue, so that their calls can move to another node. */
-export function failUnsent(attempts: readonly AnyAttempt[], error: QuorateError): void {
+export function failUnsent(attempts: readonly CallAttempt[], error: QuorateError): void {
   for (const attempt of attempts) {
     attempt.state = 'over';
     attempt.onFailure({ fate: 'unsent', error });

@@ -1,5 +1,4 @@
 import type {
-  ListPage,
   ListRequest,
   ListResponse,
   WatchRequest,
@@ -9,7 +8,6 @@ import type { CapacityLimits } from '../../base/capacity-limits.ts';
 import type { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { OutgoingRequest } from '../../wire/codecs/outgoing-request.ts';
-import type { OutgoingCall } from '../../wire/codecs/pipeline-call-codec.ts';
 import type { PlainValue } from '../../wire/value-proto.ts';
 import type { PipelineEvents, PipelineStream } from '../transport/pipeline-stream.ts';
 import type {
@@ -21,8 +19,8 @@ import type {
 } from '../transport/responses.ts';
 
 /** One attempt of a call on one node. The call and the sender share this state. */
-export interface CallAttempt<Outgoing = OutgoingRequest> {
-  readonly outgoing: Outgoing;
+export interface CallAttempt {
+  readonly outgoing: OutgoingRequest;
   readonly deadlineMs: number;
   /** Once `sent`, the node may have received the request. */
   state: 'queued' | 'sent' | 'over';
@@ -47,9 +45,6 @@ export interface CallAttempt<Outgoing = OutgoingRequest> {
   onFrozen(): void;
 }
 
-/** An attempt that may also be a list, which only a pipeline carries. */
-export type AnyAttempt = CallAttempt<OutgoingCall>;
-
 /** Why an attempt failed, and whether the node can have acted on it. */
 export interface Failure {
   /**
@@ -73,8 +68,6 @@ export interface CallResponse {
   written(): Written;
   /** For a put or delete with a condition. */
   outcome(): WriteOutcome<PlainValue>;
-  /** For a list. */
-  page?(): ListPage;
 }
 
 /** Sends attempts over one connection, and ends with that connection. */
@@ -87,9 +80,9 @@ export interface Sender {
   /** Sends the attempts that stayed queued while `mayTransmit` returned false. */
   flush(): void;
   /** Attempts that were sent and await a response. */
-  readonly pendingAttempts: Iterable<AnyAttempt>;
+  readonly pendingAttempts: Iterable<CallAttempt>;
   /** Removes and returns the attempts that have not been sent. */
-  takeQueued(): readonly AnyAttempt[];
+  takeQueued(): readonly CallAttempt[];
   /** Abandons an attempt. Its response will be ignored. */
   forget(attempt: CallAttempt): void;
   /** Fails all attempts that are left. */

@@ -4,6 +4,7 @@ import { abortWith, onAbort } from '../../runtime/on-abort.ts';
 import { stoppedResponding } from './attempt-failures.ts';
 import type { Connection } from './call-attempt.ts';
 import { progressBytesMin } from './failure-detector.ts';
+import { ListPipeline } from './list-pipeline.ts';
 import { StreamMonitor } from './stream-monitor.ts';
 import { type ConnectionComponents, verifyConnection } from './verify-connection.ts';
 
@@ -11,6 +12,8 @@ import { type ConnectionComponents, verifyConnection } from './verify-connection
 const activeStreamsMax = 100;
 /** Below the 1,000 stream resets that nodes up to 2.0.0 allow, and nginx's 1,000 requests per connection. */
 const lifetimeStreamsMax = 500;
+/** Further lists use streams. Large pages arrive faster on a pipeline, and a burst of them would delay the renewal of a lock. */
+const pagesMax = 32;
 /** Limits how often failing streams replace a connection that is itself intact. */
 const connectionAgeMsMin = 1_000;
 /** How long streams count as receiving after they were last seen to make progress. */
@@ -20,7 +23,7 @@ const watchIdleMs = 2_000;
 
 /** A node's lists and watches. */
 export interface Streams extends Pick<Connection, 'list' | 'watch'> {
-  /** Reads the first keys of a list without a stream; `undefined` if the connection cannot. @throws QuorateError */
+  /** Reads the first keys of a list without a stream of its own; `undefined` if that is not possible. */
   listPage?(request: ListRequest, signal: AbortSignal): Promise<ListPage | undefined>;
 }
 
@@ -29,6 +32,7 @@ export interface StreamPoolInit {
   readonly address: string;
   /** Whether the address is the node's own, so that a new connection cannot reach another node. */
   readonly isDirect: boolean;
+  readonly isPipelining: boolean;
   readonly probeMsMax: () => number;
   /** Whether another link could take the streams. */
   readonly hasAlternative: () => boolean;
@@ -40,6 +44,7 @@ interface PooledConnection {
   readonly connection: Connection;
   readonly verified: Promise<unknown>;
   readonly monitor: StreamMonitor;
+  readonly lists: ListPipeline;
   isVerified: boolean;
   readonly openedAtMs: number;
   activeStreams: number;
@@ -62,6 +67,8 @@ export class StreamPool {
   /** Connections that are not retired. */
   readonly #available = new Set<PooledConnection>();
   readonly #closing = new AbortController();
+  /** Pipelined lists in flight. */
+  #pages = 0;
   #progressAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(components: ConnectionComponents, init: StreamPoolInit) {
@@ -78,10 +85,34 @@ export class StreamPool {
   streams(mayLeave: () => boolean): Streams {
     return {
       list: (request, signal) =>
-        this.#stream((node, ending) => node.list(request, ending), 0, mayLeave, signal),
+        this.#stream((on, ending) => this.#spend(on).list(request, ending), 0, mayLeave, signal),
       watch: (request, signal) =>
-        this.#stream((node, ending) => node.watch(request, ending), watchIdleMs, mayLeave, signal),
+        this.#stream(
+          (on, ending) => this.#spend(on).watch(request, ending),
+          watchIdleMs,
+          mayLeave,
+          signal,
+        ),
+      listPage: async (request, signal) => {
+        if (!this.#init.isPipelining || this.#pages >= pagesMax) return undefined;
+        const read = ({ lists }: PooledConnection, ending: AbortSignal) => [
+          lists.read(request, ending),
+        ];
+        this.#pages++;
+        try {
+          for await (const page of this.#stream(read, 0, mayLeave, signal)) return page;
+          return undefined;
+        } finally {
+          this.#pages--;
+        }
+      },
     };
+  }
+
+  /** Counts a new HTTP/2 stream towards the lifetime of its connection. */
+  #spend(pooled: PooledConnection): Connection {
+    if (++pooled.lifetimeStreams >= lifetimeStreamsMax) this.#available.delete(pooled);
+    return pooled.connection;
   }
 
   /** Whether a list or watch is receiving data, even if no complete message has arrived yet. */
@@ -105,7 +136,10 @@ export class StreamPool {
 
   /** @param idleMs how long a silence is normal after the first response. */
   async *#stream<Response>(
-    start: (connection: Connection, signal: AbortSignal) => AsyncIterable<Response>,
+    start: (
+      pooled: PooledConnection,
+      signal: AbortSignal,
+    ) => AsyncIterable<Response> | Iterable<Promise<Response>>,
     idleMs: number,
     mayLeave: () => boolean,
     signal: AbortSignal | undefined,
@@ -126,7 +160,7 @@ export class StreamPool {
         onAbort(ending.signal, () => reject(cancelled()));
         pooled.verified.then(resolve, reject);
       });
-      for await (const response of start(pooled.connection, ending.signal)) {
+      for await (const response of start(pooled, ending.signal)) {
         pooled.monitor.heard(leave);
         yield response;
         pooled.monitor.expect(leave, idleMs);
@@ -156,8 +190,6 @@ export class StreamPool {
       [...this.#available].find(({ activeStreams }) => activeStreams < activeStreamsMax) ??
       this.#open();
     pooled.activeStreams++;
-    pooled.lifetimeStreams++;
-    if (pooled.lifetimeStreams >= lifetimeStreamsMax) this.#available.delete(pooled);
     return pooled;
   }
 
@@ -180,6 +212,7 @@ export class StreamPool {
       connection,
       verified,
       monitor,
+      lists: new ListPipeline(clock, connection),
       isVerified: false,
       openedAtMs: clock.monotonicMs(),
       activeStreams: 0,
@@ -195,8 +228,9 @@ export class StreamPool {
   }
 }
 
-function closePooled({ monitor, connection }: PooledConnection): void {
+function closePooled({ monitor, lists, connection }: PooledConnection): void {
   monitor.stop();
+  lists.close();
   connection.close();
 }
 

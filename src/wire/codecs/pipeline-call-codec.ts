@@ -2,7 +2,6 @@
 import { type BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
 import { ListRequest } from '../../../generated/quorate/v1/key_value.ts';
 import { asBuffer } from '../../base/bytes.ts';
-import { timeoutMsMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { ListQuery } from '../../model/range-request.ts';
 import type { KeyRequest } from '../../model/request.ts';
@@ -33,8 +32,7 @@ const kindTags = {
 } as const;
 
 /** A call as a client sends it. */
-export type OutgoingCall =
-  OutgoingRequest | { readonly kind: 'list'; readonly request: ListRequest };
+type OutgoingCall = OutgoingRequest | { readonly kind: 'list'; readonly request: ListRequest };
 
 /** A call as a node receives it. */
 export type PipelinedRequest = KeyRequest | { readonly kind: 'list'; readonly query: ListQuery };
@@ -179,7 +177,7 @@ export function writeCall(
   if (call.kind === 'list') ListRequest.encode(call.request, writer);
   else writeRequest(writer, call);
   writer.join();
-  writer.uint32(varint(5)).uint32(Math.min(timeoutMs, timeoutMsMax));
+  writer.uint32(varint(5)).uint32(timeoutMs);
   writer.join();
 }
 

@@ -80,6 +80,8 @@ export class PipelineSession {
   #waiting: WaitingMessage[] = [];
   /** Calls in progress by id, with a cancellation callback for reads. */
   readonly #open = new ChurnMap<number, (() => void) | undefined>();
+  /** The ids of the lists among them. */
+  readonly #lists = new Set<number>();
   #responses: CallResponse[] = [];
   /** Estimated size of each queued response. */
   #responseSizes: number[] = [];
@@ -115,12 +117,18 @@ export class PipelineSession {
 
   /** The client has finished sending. */
   onHalfClose(): void {
-    if (this.#waiting.length === 0) this.stop();
+    if (this.#waiting.length === 0) this.#finish();
     else this.#isHalfClosed = true;
   }
 
-  /** Discards unstarted calls and ends the stream after the others complete. */
+  /** Like a half-close, but also ends each list with the keys that it has found, because a scan may be slow. */
   stop(): void {
+    for (const id of this.#lists) this.#open.get(id)?.();
+    this.#finish();
+  }
+
+  /** Discards unstarted calls and ends the stream after the others complete. */
+  #finish(): void {
     this.#isEnding = true;
     this.#waiting = [];
     this.#endIfDone();
@@ -150,7 +158,7 @@ export class PipelineSession {
       else this.#accept(call, message.arrivedAtMs);
     }
     const isFull = this.#waiting.length > 0;
-    if (!isFull && this.#isHalfClosed) return this.stop();
+    if (!isFull && this.#isHalfClosed) return this.#finish();
     if (isFull === this.#isPaused) return;
     this.#isPaused = isFull;
     if (isFull) this.#stream.pause();
@@ -196,6 +204,7 @@ export class PipelineSession {
     const context = { timeoutMs, onCancel, caller: this.#caller, execution };
     const onError = (thrown: unknown) => this.#onError(id, reserved, thrown, execution);
     if (kind === 'list') {
+      this.#lists.add(id);
       return void readListPage(this.#components, request.query, context).then(
         (page) => this.#complete(reserved, { id, kind, page }, execution),
         onError,
@@ -221,6 +230,7 @@ export class PipelineSession {
     if (this.#isClosed) return;
     const { id } = response;
     this.#open.delete(id);
+    this.#lists.delete(id);
     const bytes = estimateResponseBytes(response);
     try {
       this.#components.responseQuota.requireCapacityFor(bytes, execution);

@@ -30,12 +30,12 @@ export function readListPage(
   const timers = [clock.schedule(timeoutMs, () => end(true))];
   const gather = async (): Promise<void> => {
     let bytes = 0;
-    // Leaving the loop would count as a cancelled call. After `end`, the handler stops by itself.
     for await (const part of handlers.list(query, {
       caller,
       onCancel: (given) => (cancel = given),
     })) {
-      if (isEnded) continue;
+      // After `end`, the handler usually stops by itself. Leaving the loop counts as a cancelled call.
+      if (isEnded) break;
       const encoded = encodeListed(part);
       if (bytes === 0) timers.push(clock.schedule(gatherMsMax, () => end(true)));
       if (bytes === 0 || encoded.length <= pageBytes) parts.push(encoded);

@@ -51,6 +51,13 @@ describe('a list of the typed client', () => {
       assert.deepEqual(await time.settle(list({ limit })), keys.slice(0, limit));
   });
 
+  it('uses streams for most of a large burst', async () => {
+    const { time, counts, keys, list } = await start(10);
+    const lists = await time.settle(Promise.all(Array.from({ length: 300 }, () => list())));
+    for (const listed of lists) assert.deepEqual(listed, keys);
+    assert.equal(counts.streams, 300 - 3 * 32);
+  });
+
   it('does not count omitted values towards its limit', async () => {
     const { time, client } = await start(3, 'no JSON');
     await time.settle(
@@ -79,6 +86,21 @@ describe('a list of the typed client', () => {
       assert.equal(counts.streams, 0);
     });
   }
+
+  it('does not delay other calls while many wait for a frozen replica', async () => {
+    const { cluster, time, client } = await start(10);
+    cluster.host('replica0').pause();
+    const options = { consistency: 'ALL' } as const;
+    const lists = Promise.allSettled(
+      Array.from({ length: 300 }, (_, limit) =>
+        Array.fromAsync(client.list({ limit: limit + 1 }, options)),
+      ),
+    );
+    await time.advance(1_000);
+    await time.settle(client.put('a', 1), 50);
+    cluster.host('replica0').resume();
+    await time.settle(lists);
+  });
 
   it('reports an outage without trying a stream', async () => {
     const { cluster, time, counts, list } = await start(10);

@@ -5,6 +5,7 @@ import { describe, it } from 'node:test';
 import { serialize } from 'node:v8';
 import { Status } from '../../../../../generated/google/rpc/status.ts';
 import {
+  ListRequest,
   type PipelineAnswer,
   PipelineRequest,
   PipelineResponse,
@@ -106,7 +107,13 @@ class ManualPipeline {
     this.session = new PipelineSession(
       {
         clock: new SimulatedHost(this.time),
-        handlers: { ...keyHandlers(coordinator, keeperOf(ringOf('a'))), list: () => [] },
+        handlers: {
+          ...keyHandlers(coordinator, keeperOf(ringOf('a'))),
+          async *list() {
+            await new Promise(() => undefined);
+            yield* [];
+          },
+        },
         logger: silentLogger,
         responseQuota: this.responseQuota,
       },
@@ -335,4 +342,16 @@ describe('a pipeline', () => {
       assert.equal(pipeline.responseQuota.bytes, 0, end);
     }
   });
+});
+
+it('a slow list delays the end of a pipeline after a half-close, but not at a stop', async () => {
+  const pipeline = new ManualPipeline();
+  pipeline.send({ id: 1, timeoutMs: 0, request: { $case: 'list', value: ListRequest.create() } });
+  pipeline.session.onHalfClose();
+  await pipeline.time.advance(100);
+  assert.deepEqual(pipeline.log, []);
+  pipeline.session.stop();
+  await pipeline.time.advance(1);
+  const answer = { $case: 'list', value: { entries: [], hasMore: true } };
+  assert.deepEqual([pipeline.messages, pipeline.log], [[[{ id: 1, answer }]], ['end']]);
 });
