@@ -20,7 +20,7 @@ export class GcAudit {
   readonly #cluster: AuditedCluster;
   readonly #ring: RingAudit;
   readonly #rounds: GcRoundAudit;
-  /** By token, the highest threshold of any node. */
+  /** By token, the highest threshold of any replica. */
   readonly #highest = new Map<Token, bigint>();
   /** By copy and token, the highest durable threshold. */
   readonly #durable = new Map<string, bigint>();
@@ -70,9 +70,10 @@ export class GcAudit {
   }
 
   #onRaise(node: AuditedNode, token: Token, threshold: bigint): void {
-    if (this.#noteHighest(token, threshold)) {
-      if (!this.#rounds.isCommitted(token, threshold))
-        node.report(`raises the GC threshold of token ${token} without a commit`);
+    if (threshold > (this.#highest.get(token) ?? 0n) && !this.#rounds.isCommitted(token, threshold))
+      node.report(`raises the GC threshold of token ${token} without a commit`);
+    // A former replica can still commit an interrupted round. It serves no read of the token, so that binds no other.
+    if (node.ring.holds(node.name, token) && this.#noteHighest(token, threshold)) {
       for (const other of this.#cluster.nodes.values()) this.#checkComplete(other, [token]);
     }
     // A rebuild adopts the thresholds first, and serves nothing until it has copied the records.
