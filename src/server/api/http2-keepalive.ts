@@ -32,11 +32,13 @@ export class Http2Keepalive {
   #idleSinceMs = 0;
   /** How many bytes preceded the last acknowledged ping. */
   #deliveredBytes = 0;
+  #pingedAtMs: number;
   #timer: Timer | undefined;
 
   constructor(clock: Clock, session: Http2Session) {
     this.#clock = clock;
     this.#session = session;
+    this.#pingedAtMs = clock.monotonicMs();
     this.#schedulePing();
     session.once('close', () => this.#timer?.cancel());
   }
@@ -51,15 +53,21 @@ export class Http2Keepalive {
     });
   }
 
+  /** Pings keep their interval although an acknowledgement is late. They show the client of a slow upload that this node is alive. */
+  get #untilPingMs(): number {
+    return Math.max(0, this.#pingedAtMs + pingEveryMs - this.#clock.monotonicMs());
+  }
+
   #schedulePing(): void {
     this.#timer?.cancel();
     if (this.#session.destroyed) return;
-    this.#timer = this.#clock.schedule(pingEveryMs, () => this.#ping());
+    this.#timer = this.#clock.schedule(this.#untilPingMs, () => this.#ping());
   }
 
   #ping(): void {
     const session = this.#session;
     if (session.destroyed) return;
+    this.#pingedAtMs = this.#clock.monotonicMs();
     if (this.#usage === 'http') {
       // Closing right after a long response would discard the part that a worker has yet to relay.
       const idleMs = this.#openRequests > 0 ? 0 : this.#clock.monotonicMs() - this.#idleSinceMs;
@@ -68,7 +76,7 @@ export class Http2Keepalive {
     }
     const { bytesWritten } = session.socket;
     const deliveryMs = (bytesWritten - this.#deliveredBytes) / bytesPerMsMin;
-    this.#closeIfSilent(Math.min(silenceMsMin + deliveryMs, silenceMsMax), 0, 1);
+    this.#closeIfSilent(Math.min(silenceMsMin + deliveryMs, silenceMsMax), 0);
     const onAcknowledged = (error: Error | null): void => {
       if (error !== null) return;
       this.#deliveredBytes = bytesWritten;
@@ -80,16 +88,18 @@ export class Http2Keepalive {
   }
 
   /** Counts checks, not elapsed time: after an event loop stall, timers fire before sockets are read. */
-  #closeIfSilent(timeoutMs: number, silentMs: number, checks: number): void {
+  #closeIfSilent(timeoutMs: number, silentMs: number): void {
     const session = this.#session;
     if (silentMs + checkEveryMs > timeoutMs) return this.#destroy();
     const { bytesRead } = session.socket;
     this.#timer = this.#clock.schedule(checkEveryMs, () => {
       if (session.destroyed) return;
       const isSilent = session.socket.bytesRead === bytesRead;
-      // Window updates are too rare to show the client of a slow upload that this node is alive.
-      if (checks % (pingEveryMs / checkEveryMs) === 0) session.ping(() => undefined);
-      this.#closeIfSilent(timeoutMs, isSilent ? silentMs + checkEveryMs : 0, checks + 1);
+      if (this.#untilPingMs === 0) {
+        this.#pingedAtMs = this.#clock.monotonicMs();
+        session.ping(() => undefined);
+      }
+      this.#closeIfSilent(timeoutMs, isSilent ? silentMs + checkEveryMs : 0);
     });
   }
 
