@@ -4,7 +4,7 @@
  * Lists do not share the pipeline of gets and writes. They can be large or slow, and would delay the renewal
  * of a lock. Like a stream, a call here has no deadline, and its caller retries it.
  */
-import type { ListPage, ListRequest } from '../../../generated/quorate/v1/key_value.ts';
+import { type ListPage, ListRequest } from '../../../generated/quorate/v1/key_value.ts';
 import { ChurnMap } from '../../base/churn-map.ts';
 import { timeoutMsMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
@@ -15,6 +15,11 @@ import { PipelineResponseReader } from '../../wire/codecs/pipeline-response-code
 import type { PipelineStream } from '../transport/pipeline-stream.ts';
 import type { Connection } from './call-attempt.ts';
 
+/** Further lists use streams. Large pages arrive faster on a pipeline, and a burst of them would delay the renewal of a lock. */
+export const pagesMax = 32;
+/** Far above any valid request. A larger one could fail the whole stream. */
+const requestBytesMax = 64 * 1024;
+
 export class ListPipeline {
   readonly #clock: Clock;
   readonly #connection: Pick<Connection, 'openPipeline'>;
@@ -22,6 +27,8 @@ export class ListPipeline {
   readonly #open = new ChurnMap<number, PromiseWithResolvers<ListPage | undefined>>();
   #stream: PipelineStream | undefined;
   #lastId = 0;
+  /** The open calls that have not been aborted. */
+  #awaited = 0;
   #isSupported = true;
 
   constructor(clock: Clock, connection: Pick<Connection, 'openPipeline'>) {
@@ -29,16 +36,22 @@ export class ListPipeline {
     this.#connection = connection;
   }
 
-  /** @returns `undefined` if the node runs a release without pipelined lists. @throws QuorateError */
+  /** @returns `undefined` if the list needs a stream, as with a node of an earlier release. @throws QuorateError */
   read(request: ListRequest, signal: AbortSignal): Promise<ListPage | undefined> {
-    if (!this.#isSupported) return Promise.resolve(undefined);
+    const fits =
+      this.#open.size < pagesMax && ListRequest.encode(request).finish().length <= requestBytesMax;
+    if (!this.#isSupported || !fits) return Promise.resolve(undefined);
     const call = Promise.withResolvers<ListPage | undefined>();
     // One message carries the lists of an event loop iteration.
     if (this.#writer.bytes === 0) this.#clock.schedule(0, () => this.#flush());
     this.#lastId = (this.#lastId + 1) >>> 0;
     this.#writer.add(this.#lastId, { kind: 'list', request }, timeoutMsMax);
     this.#open.set(this.#lastId, call);
-    return untilAborted(call.promise, signal);
+    this.#awaited++;
+    return untilAborted(call.promise, signal).finally(() => {
+      // Only the end of the stream stops the scans of aborted lists.
+      if (--this.#awaited === 0 && this.#open.size > 0) this.close();
+    });
   }
 
   /** Ends the stream, and fails its calls. The next call opens a new one. */

@@ -4,7 +4,7 @@ import { abortWith, onAbort } from '../../runtime/on-abort.ts';
 import { stoppedResponding } from './attempt-failures.ts';
 import type { Connection } from './call-attempt.ts';
 import { progressBytesMin } from './failure-detector.ts';
-import { ListPipeline } from './list-pipeline.ts';
+import { ListPipeline, pagesMax } from './list-pipeline.ts';
 import { StreamMonitor } from './stream-monitor.ts';
 import { type ConnectionComponents, verifyConnection } from './verify-connection.ts';
 
@@ -12,8 +12,6 @@ import { type ConnectionComponents, verifyConnection } from './verify-connection
 const activeStreamsMax = 100;
 /** Below the 1,000 stream resets that nodes up to 2.0.0 allow, and nginx's 1,000 requests per connection. */
 const lifetimeStreamsMax = 500;
-/** Further lists use streams. Large pages arrive faster on a pipeline, and a burst of them would delay the renewal of a lock. */
-const pagesMax = 32;
 /** Limits how often failing streams replace a connection that is itself intact. */
 const connectionAgeMsMin = 1_000;
 /** How long streams count as receiving after they were last seen to make progress. */
@@ -66,6 +64,8 @@ export class StreamPool {
   readonly #init: StreamPoolInit;
   /** Connections that are not retired. */
   readonly #available = new Set<PooledConnection>();
+  /** Those, and the retired ones that still have streams. */
+  readonly #unclosed = new Set<PooledConnection>();
   readonly #closing = new AbortController();
   /** Pipelined lists in flight. */
   #pages = 0;
@@ -130,7 +130,7 @@ export class StreamPool {
   /** Cancels all streams and closes the connections. */
   close(): void {
     this.#closing.abort();
-    for (const pooled of this.#available) closePooled(pooled);
+    for (const pooled of this.#unclosed) this.#closePooled(pooled);
     this.#available.clear();
   }
 
@@ -173,7 +173,7 @@ export class StreamPool {
       stopListening();
       pooled.monitor.forget(leave);
       pooled.activeStreams--;
-      if (pooled.activeStreams === 0 && !this.#available.has(pooled)) closePooled(pooled);
+      if (pooled.activeStreams === 0 && !this.#available.has(pooled)) this.#closePooled(pooled);
     }
   }
 
@@ -220,18 +220,20 @@ export class StreamPool {
       progressBytes: 0,
     };
     this.#available.add(pooled);
+    this.#unclosed.add(pooled);
     pooled.verified.catch(() => {
       this.#available.delete(pooled);
-      closePooled(pooled);
+      this.#closePooled(pooled);
     });
     return pooled;
   }
-}
 
-function closePooled({ monitor, lists, connection }: PooledConnection): void {
-  monitor.stop();
-  lists.close();
-  connection.close();
+  #closePooled(pooled: PooledConnection): void {
+    this.#unclosed.delete(pooled);
+    pooled.monitor.stop();
+    pooled.lists.close();
+    pooled.connection.close();
+  }
 }
 
 function cancelled(): QuorateError {

@@ -58,6 +58,28 @@ describe('a list of the typed client', () => {
     assert.equal(counts.streams, 300 - 3 * 32);
   });
 
+  it('uses a stream for a request that could fail the others on the pipeline', async () => {
+    const { time, client, counts } = await start(1);
+    await time.settle(
+      Promise.allSettled([Array.fromAsync(client.list({ prefix: 'k'.repeat(100_000) }))]),
+    );
+    assert.equal(counts.streams, 1);
+  });
+
+  it('keeps using the pipeline after many lists were aborted', async () => {
+    const { cluster, time, counts, keys, list } = await start(10);
+    await time.settle(Promise.all(Array.from({ length: 20 }, () => list())));
+    for (const node of cluster.names) cluster.host(node).pause();
+    for (let count = 0; count < 150; count++) {
+      const controller = new AbortController();
+      time.at(time.nowMs + 0.1, () => controller.abort());
+      await assert.rejects(time.settle(list({}, controller.signal)), { code: 'CANCELLED' });
+    }
+    for (const node of cluster.names) cluster.host(node).resume();
+    assert.deepEqual(await time.settle(list()), keys);
+    assert.equal(counts.streams, 0);
+  });
+
   it('does not count omitted values towards its limit', async () => {
     const { time, client } = await start(3, 'no JSON');
     await time.settle(
