@@ -69,7 +69,9 @@ describe('real nodes and real faults, one node at a time', () => {
     assert.ok(report.whileFaulty.successPercent >= successPercentMin, 'enough calls succeed');
   });
 
-  it('report true outcomes to every kind of client', { skip: skipWithoutLinux }, async (t) => {
+  it('report true outcomes to every kind of client', {
+    skip: skipUnlessLong || skipWithoutLinux,
+  }, async (t) => {
     const report = await runNemesis({
       ...shortForm,
       rate: fixedRate,
@@ -107,7 +109,7 @@ describe('real nodes and real faults, one node at a time', () => {
     check(await runNemesis({ ...options, rate }), t);
   });
 
-  it('reveal the data loss of three in-memory nodes', async (t) => {
+  it('reveal the data loss of three in-memory nodes', { skip: skipUnlessLong }, async (t) => {
     const { violations } = await runNemesis({
       ...shortForm,
       isDurable: false,

@@ -79,32 +79,11 @@ export const scenarioMutants: readonly ScenarioMutant[] = [
   ...watchScenarioMutants,
 ];
 
-/** The mutants that the slow suite runs: one or two quick ones for each guarantee. */
+/** The mutants that the slow suite runs, to show that the main checks still work. */
 export const representatives: readonly string[] = [
-  // Linearizability
   'treats one response as a quorum',
-  'gives every increment of a batch the final sum',
-  // Availability of a majority
-  'leaves a pending proposal below the GC threshold',
-  // Truthful outcomes
   'reports a write as not applied when its connection broke',
-  // Durability
   'acknowledges before the flush',
-  // Deletes and expiry
   'purges tombstones before all replicas are repaired',
-  'serves values that have expired',
-  // Locks
-  'lets a lock holder trust its lease for longer than the TTL',
-  // Lists and watches
   'lists from one replica and ignores the witnesses',
-  'advances a watch position past undelivered changes',
-  // Ring changes
-  'asks only the old replicas of a joint token',
-  // Rebuilds and restores
-  'rebuilds a disk without copying accepted proposals',
-  'lets an import undo a delete from before a snapshot restore',
-  // Exports
-  'exports without saving earlier records',
-  // Rejection of stale disks
-  'accepts a rolled-back disk after enough restarts',
 ];

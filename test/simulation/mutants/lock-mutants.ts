@@ -4,7 +4,7 @@ import { brief } from './profiles.ts';
 
 const sharedLocks = 'test/simulation/scenarios/locks/shared-locks.slow.test.js';
 const abandonedLeases = 'test/simulation/scenarios/locks/abandoned-leases.slow.test.js';
-const firstTtl = 'test/simulation/scenarios/locks/lock-first-ttl.slow.test.js';
+const firstTtl = 'test/simulation/scenarios/locks/lock-first-ttl.long.test.js';
 const lockPauses = 'test/simulation/scenarios/locks/lock-pauses.slow.test.js';
 const locking: Partial<Profile> = { lockers: 3, clients: 2, durationMs: 6_000 };
 

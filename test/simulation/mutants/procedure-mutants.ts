@@ -79,7 +79,7 @@ export const importMutants: readonly ScenarioMutant[] = [
     name: 'salvages keys whose tombstones were purged',
     edits: [{ file: 'src/cli/backup/salvage-core.js', find: '< deletedBeforeMs', replace: '< 0' }],
     test: [
-      'test/simulation/scenarios/backup/salvage.slow.test.js',
+      'test/simulation/scenarios/backup/salvage.long.test.js',
       'keeps the changes since the export',
     ],
   },
@@ -88,6 +88,6 @@ export const importMutants: readonly ScenarioMutant[] = [
     edits: [
       { file: 'src/server/handlers/restore-records.js', find: '< completeUntilMs', replace: '< 0' },
     ],
-    test: ['test/simulation/scenarios/backup/salvage.slow.test.js', 'imports a newer export whole'],
+    test: ['test/simulation/scenarios/backup/salvage.long.test.js', 'imports a newer export whole'],
   },
 ];
