@@ -325,6 +325,15 @@ describe('retries', () => {
     assert.ok(tries >= 4 && tries <= 9, `${tries} tries`);
   });
 
+  it('reach a third node if the first two replicas are partitioned', async () => {
+    const cluster = new FakeCluster();
+    const client = await cluster.connect();
+    const partitioned = new QuorateError('NOT_ENOUGH_REPLICAS', { mayHaveApplied: false });
+    for (const name of ['a', 'b']) cluster.node(name).habit = partitioned;
+    assert.equal(await until(cluster, client.put(key, 'x', { ifAbsent: true })), 'done');
+    assert.deepEqual(asked(cluster), ['a', 'b', 'c']);
+  });
+
   it('honour the delay that an overloaded node requests', async () => {
     const cluster = new FakeCluster();
     const client = await cluster.connect();
