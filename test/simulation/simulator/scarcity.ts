@@ -10,6 +10,8 @@ import { isUnsteered } from './profile.ts';
 import type { RunOptions } from './run-seed.ts';
 
 const kibibyte = 1_024;
+/** With room for one proposal, the writes of two keys can block each other, and a load would hardly end. */
+const overloadMsMax = 40_000;
 
 /** The smallest value of each limit at the start and, if it can change at run time, during the overload. */
 const minimums: Record<keyof CapacityLimits, readonly [atStart: number, inOverload?: number]> = {
@@ -80,10 +82,14 @@ export class Scarcity {
     this.#end = undefined;
   }
 
-  /** Keeps everything scarce while a load runs. */
+  /** Keeps everything scarce while a load runs, for at most `overloadMsMax`. */
   during<Result>(cluster: SimulatedCluster, load: () => Promise<Result>): Promise<Result> {
     this.begin(cluster);
-    return load().finally(() => this.end());
+    const timer = cluster.time.at(cluster.time.nowMs + overloadMsMax, () => this.end());
+    return load().finally(() => {
+      timer.cancel();
+      this.end();
+    });
   }
 
   #shrink(column: 0 | 1): void {
