@@ -53,7 +53,7 @@ export class Http2Keepalive {
     });
   }
 
-  /** Pings keep their interval although an acknowledgement is late. They show the client of a slow upload that this node is alive. */
+  /** A late acknowledgement delays no ping, because pings show the client of a slow upload that this node is alive. */
   get #untilPingMs(): number {
     return Math.max(0, this.#pingedAtMs + pingEveryMs - this.#clock.monotonicMs());
   }
