@@ -18,7 +18,7 @@ import type { Connection } from './call-attempt.ts';
 /** Further lists use streams. Large pages arrive faster on a pipeline, and a burst of them would delay the renewal of a lock. */
 export const pagesMax = 32;
 /** Far above any valid request. A larger one could fail the whole stream. */
-const requestBytesMax = 64 * 1024;
+const encodedBytesMax = 64 * 1024;
 
 export class ListPipeline {
   readonly #clock: Clock;
@@ -38,14 +38,14 @@ export class ListPipeline {
 
   /** @returns `undefined` if the list needs a stream, as with a node of an earlier release. @throws QuorateError */
   read(request: ListRequest, signal: AbortSignal): Promise<ListPage | undefined> {
-    const fits =
-      this.#open.size < pagesMax && ListRequest.encode(request).finish().length <= requestBytesMax;
-    if (!this.#isSupported || !fits) return Promise.resolve(undefined);
+    if (!this.#isSupported || this.#open.size >= pagesMax) return Promise.resolve(undefined);
+    const encoded = ListRequest.encode(request).finish();
+    if (encoded.length > encodedBytesMax) return Promise.resolve(undefined);
     const call = Promise.withResolvers<ListPage | undefined>();
     // One message carries the lists of an event loop iteration.
     if (this.#writer.bytes === 0) this.#clock.schedule(0, () => this.#flush());
     this.#lastId = (this.#lastId + 1) >>> 0;
-    this.#writer.add(this.#lastId, { kind: 'list', request }, timeoutMsMax);
+    this.#writer.add(this.#lastId, { kind: 'list', encoded }, timeoutMsMax);
     this.#open.set(this.#lastId, call);
     this.#awaited++;
     return untilAborted(call.promise, signal).finally(() => {

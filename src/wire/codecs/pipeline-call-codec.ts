@@ -1,6 +1,5 @@
 /** Encodes and decodes the calls in a PipelineRequest. */
 import { type BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
-import { ListRequest } from '../../../generated/quorate/v1/key_value.ts';
 import { asBuffer } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { ListQuery } from '../../model/range-request.ts';
@@ -31,8 +30,8 @@ const kindTags = {
   list: bytes(8),
 } as const;
 
-/** A call as a client sends it. */
-type OutgoingCall = OutgoingRequest | { readonly kind: 'list'; readonly request: ListRequest };
+/** A call as a client sends it. A list has an encoded ListRequest. */
+type OutgoingCall = OutgoingRequest | { readonly kind: 'list'; readonly encoded: Uint8Array };
 
 /** A call as a node receives it. */
 export type PipelinedRequest = KeyRequest | { readonly kind: 'list'; readonly query: ListQuery };
@@ -155,7 +154,7 @@ export class PipelineMessageWriter {
 
 /** Roughly how many bytes a call takes in a message. */
 export function callBytes(call: OutgoingCall): number {
-  if (call.kind === 'list') return 2 * overheadBytes;
+  if (call.kind === 'list') return call.encoded.length + overheadBytes;
   const { key, value } = call;
   if (value === undefined) return key.length + overheadBytes;
   const valueBytes = 'text' in value ? value.text.length : value.encoded.length;
@@ -174,7 +173,7 @@ export function writeCall(
   writer.uint32(callTag).fork();
   writer.uint32(varint(1)).uint32(id);
   writer.uint32(kindTags[call.kind]).fork();
-  if (call.kind === 'list') ListRequest.encode(call.request, writer);
+  if (call.kind === 'list') writer.raw(call.encoded);
   else writeRequest(writer, call);
   writer.join();
   writer.uint32(varint(5)).uint32(timeoutMs);
