@@ -16,7 +16,7 @@ export function byLength<T>({ ci, release, soak }: Record<'ci' | 'release' | 'so
   return isLong ? release : ci;
 }
 
-/** All the variants of a slow test in the longer runs, and otherwise only the first `count`. */
-export function sampleOf<T>(variants: readonly T[], count = 1): readonly T[] {
-  return isLong ? variants : variants.slice(0, count);
+/** All the variants of a slow test in the longer runs, and otherwise only the first. */
+export function sampleOf<T>(variants: readonly T[]): readonly T[] {
+  return isLong ? variants : variants.slice(0, 1);
 }
