@@ -43,9 +43,8 @@ export async function runFiles(files, { jobs, isIsolated, isVerbose, signal }) {
   const isShared = (path) => !isIsolated && sharesProcess(path);
   const queueOf = (path) => {
     // The longer runs assert durations and rates. At full length, any file may saturate the machine.
-    if (isSoak || (isRelease && isTimed(path))) return 'alone';
-    if (isSlowSimulation(path) && isShared(path)) return 'background';
-    return needsAllCores(path) ? 'exclusive' : 'parallel';
+    if (isSoak || needsAllCores(path) || (isRelease && isTimed(path))) return 'alone';
+    return isSlowSimulation(path) && isShared(path) ? 'background' : 'parallel';
   };
   const drain = (name, workers) => {
     const queue = files.filter((path) => queueOf(path) === name);
@@ -55,10 +54,7 @@ export async function runFiles(files, { jobs, isIsolated, isVerbose, signal }) {
     console.log(`${results.length}/${files.length} files done; running ${[...running].join(', ')}`);
   }, progressEveryMs);
   // Real nodes often leave the cores idle, so background workers run in addition.
-  await Promise.all([
-    drain('parallel', jobs).then(() => drain('exclusive', 1)),
-    drain('background', jobs),
-  ]);
+  await Promise.all([drain('parallel', jobs), drain('background', jobs)]);
   await drain('alone', 1);
   clearInterval(progress);
   return { results, lateFailures: lateFailures.filter(Boolean) };

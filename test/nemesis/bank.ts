@@ -22,7 +22,8 @@ const transferPrefix = `${bankPrefix}transfer:`;
 const accounts = Array.from({ length: 20 }, (_, index) => `${bankPrefix}account:${index}`);
 const openingBalance = 1_000;
 const amountMax = 50;
-const auditEveryMs = 1_000;
+/** An audit costs about as much as this many transfers, so its rate must follow theirs on a slow machine. */
+const transfersPerAudit = 8;
 const burstTransfers = 4;
 /** About the duration of a transfer. */
 const burstMsMax = 60;
@@ -64,7 +65,7 @@ export class Bank {
   start(rate: number): void {
     this.#timers = [
       setInterval(() => this.#own(this.#transfer()), 1_000 / rate),
-      setInterval(() => this.#own(this.#audit()), auditEveryMs),
+      setInterval(() => this.#own(this.#audit()), (1_000 * transfersPerAudit) / rate),
     ];
   }
 
