@@ -12,7 +12,6 @@ import type { Cluster } from '../support/servers/cluster.ts';
 import { usageOf } from '../support/servers/node-usage.ts';
 import type { StoreClient } from '../workloads/driver.ts';
 import { workloadClient } from '../workloads/node-driver.ts';
-import { workloads } from '../workloads/workload.ts';
 import { runOpenLoop } from './open-loop.ts';
 
 interface LoadOptions {
@@ -59,7 +58,7 @@ export async function joinUnderLoad(
   join: () => Promise<unknown>,
 ): Promise<{ readonly perSecond: number; readonly phases: readonly LoadPhase[] }> {
   const { clock, random, signal } = scope;
-  const caller = workloadClient(random, client, workloads['ycsb-a']);
+  const caller = workloadClient(random, client, 'ycsb-a');
   const nextKey = chooseKeys(random, 'uniform', keys);
   const runClosedLoop = async (): Promise<LoadOutcome> => {
     const load = new Load(clock, { signal });

@@ -1,4 +1,5 @@
 /** Starts Quorate and etcd clusters, loads the same keys into each, and measures them alternately. */
+
 import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { credentials } from '@grpc/grpc-js';
@@ -6,6 +7,7 @@ import { Etcd3 } from 'etcd3';
 import { formatCount } from '../../src/cli/framework/progress-line.ts';
 import { say } from '../../src/cli/framework/terminal.ts';
 import { sleep } from '../../src/runtime/clock.ts';
+import { loopback, ProxiedLink } from '../../src/testing/proxied-link.ts';
 import type { RunScope } from '../support/run-scope.ts';
 import { type Certificates, issueCertificates } from '../support/servers/certificates.ts';
 import { startCluster, thisBuild } from '../support/servers/cluster.ts';
@@ -17,6 +19,7 @@ import { type Contender, type Driver, fill, scatteredKeys } from './driver.ts';
 import { goDrivers } from './go-driver.ts';
 import { measureTurns } from './measure-turns.ts';
 import { nodeDriver } from './node-driver.ts';
+import { etcdOperations, quorateOperations } from './node-operations.ts';
 import { titleOf, type WorkloadResult, type WorkloadSettings, workloadResults } from './report.ts';
 import type { Scenario } from './scenarios.ts';
 import { type Workload, workloads } from './workload.ts';
@@ -36,6 +39,7 @@ const warmUpFactors: Readonly<Record<Workload['operation'], number>> = {
   list: 6,
   touch: 6,
   watch: 6,
+  transact: 4,
   lock: 10,
 };
 
@@ -48,12 +52,15 @@ export async function compareWorkloads(
   const { keys, seconds, nodes, scenarios } = settings;
   say('bench: preparing the clients');
   const certificates = settings.tls ? issueCertificates(scope, nodes) : undefined;
-  const needsGo = scenarios.some(({ client }) => client !== 'node');
+  // Only the Go generator loads a workload's own keys.
+  const needsGo = scenarios.some(
+    ({ client, workload }) => client !== 'node' || workloads[workload].ownKeys !== undefined,
+  );
   const go = needsGo ? await goDrivers(scope, certificates?.client) : undefined;
   const node = nodeDriver(scope);
   const driverOf = ({ client }: Scenario) => (go && client !== 'node' ? go[client] : node);
   say('bench: starting the clusters');
-  const etcd = await startEtcdContender(scope, nodes, certificates);
+  const etcd = await startEtcdContender(scope, settings, certificates);
   const quorate = await startQuorateContenders(scope, settings, certificates);
   const contenders = etcd === undefined ? quorate : [...quorate, etcd];
   const loader = go?.['grpc-go'] ?? node;
@@ -70,13 +77,10 @@ export async function compareWorkloads(
     if (signal.aborted) break;
     const callers = `${scenario.callers} in flight`;
     say(`bench: row ${index + 1} of ${scenarios.length}: ${titleOf(scenario)}, ${callers}`);
-    const measured = await measureScenario(
-      scope,
-      settings,
-      scenario,
-      driverOf(scenario),
-      contenders,
-    );
+    const isTransaction = workloads[scenario.workload].operation === 'transact';
+    const able = contenders.filter(({ hasTransactions }) => hasTransactions || !isTransaction);
+    for (const contender of able) await loader.prepare?.(contender, scenario.workload);
+    const measured = await measureScenario(scope, settings, scenario, driverOf(scenario), able);
     const rates = measured.map((row) => `${row.cluster} ${formatCount(row.callsPerSecond)}/s`);
     say(`bench:   ${rates.join(', ')}`);
     results.push(...measured);
@@ -96,7 +100,6 @@ async function measureScenario(
     distribution === 'one-key' ? () => 0 : scatteredKeys(scope.random, distribution, ownKeys);
   const run = (contender: Contender, factor = 1) =>
     driver.run(contender, { ...scenario, nextKey, seconds: seconds * factor });
-  for (const contender of contenders) await driver.prepare?.(contender, scenario.workload);
   for (const contender of contenders) {
     if (scope.signal.aborted) return [];
     await run(contender, contender.store === 'etcd' ? 1 : warmUpFactors[operation]);
@@ -114,7 +117,7 @@ async function measureScenario(
 
 async function startQuorateContenders(
   scope: RunScope,
-  { nodes, variants, baselines }: WorkloadSettings,
+  { nodes, variants, baselines, roundTripMs }: WorkloadSettings,
   certificates: Certificates | undefined,
 ): Promise<readonly Contender[]> {
   const builds = [
@@ -124,13 +127,20 @@ async function startQuorateContenders(
   const contenders: Contender[] = [];
   for (const { label, build, flags } of builds) {
     const cluster = await startCluster(scope, { build, nodes, flags, certificates });
-    const client = await connectClient(scope, cluster, { build, certificates });
+    const delayed = await delayedAddress(scope, cluster.addresses[0], roundTripMs);
+    const client = await connectClient(scope, cluster, {
+      build,
+      certificates,
+      coordinator: delayed,
+    });
     contenders.push({
       name: `Quorate ${label}`.trim(),
       store: 'quorate',
-      addresses: cluster.addresses,
+      addresses: delayed === undefined ? cluster.addresses : [delayed],
       client,
       compareAndSet: quorateCompareAndSet(client),
+      operations: quorateOperations(client),
+      hasTransactions: 'transact' in client,
       pids: () => cluster.pids(),
       mainPids: () => cluster.mainPids(),
     });
@@ -140,7 +150,7 @@ async function startQuorateContenders(
 
 async function startEtcdContender(
   scope: RunScope,
-  nodes: number,
+  { nodes, roundTripMs }: WorkloadSettings,
   certificates: Certificates | undefined,
 ): Promise<Contender | undefined> {
   const etcd = await startEtcd(scope.clock, scope.folder, nodes, { certificates });
@@ -154,7 +164,9 @@ async function startEtcdContender(
     privateKey: readFileSync(certificates.client),
     certChain: readFileSync(certificates.client),
   };
-  const hosts = etcd.addresses.map((address) => (tls ? `https://${address}` : address));
+  const delayed = await delayedAddress(scope, etcd.leader, roundTripMs);
+  const addresses = delayed === undefined ? etcd.addresses : [delayed];
+  const hosts = addresses.map((address) => (tls ? `https://${address}` : address));
   const etcd3 = new Etcd3({ hosts, ...(tls && { credentials: tls }) });
   scope.defer(() => etcd3.close());
   const channelCredentials = tls
@@ -163,12 +175,28 @@ async function startEtcdContender(
   return {
     name: `etcd ${etcd.version}`,
     store: 'etcd',
-    addresses: etcd.addresses,
+    addresses,
     client: {
       get: (key) => etcd3.get(key).string(),
       put: (key, value) => etcd3.put(key).value(value).exec(),
     },
-    compareAndSet: etcdCompareAndSet(scope, etcd.leader, channelCredentials),
+    compareAndSet: etcdCompareAndSet(scope, delayed ?? etcd.leader, channelCredentials),
+    operations: etcdOperations(etcd3),
+    hasTransactions: true,
     pids: etcd.pids,
   };
+}
+
+/** Starts a proxy that adds a round trip to a node's client port. @returns its address, or `undefined` for no delay. */
+async function delayedAddress(
+  { clock, defer }: RunScope,
+  address: string | undefined,
+  roundTripMs: number,
+): Promise<string | undefined> {
+  if (roundTripMs === 0) return undefined;
+  const link = new ProxiedLink(clock, Number(address?.split(':').at(-1)));
+  defer(() => link.close());
+  link.forward.delayMs = roundTripMs / 2;
+  link.backward.delayMs = roundTripMs / 2;
+  return `${loopback}:${await link.listen()}`;
 }

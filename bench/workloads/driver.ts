@@ -4,6 +4,7 @@ import { say } from '../../src/cli/framework/terminal.ts';
 import type { Random } from '../../src/runtime/random.ts';
 import { chooseKeys, type Distribution } from '../support/key-choice.ts';
 import type { Figures } from '../support/measure.ts';
+import type { NodeOperations } from './node-operations.ts';
 import type { WorkloadName } from './workload.ts';
 
 /** The calls that a workload makes through a Node.js client. */
@@ -24,6 +25,9 @@ export interface Store {
 export interface Contender extends Store {
   /** Writes a key conditionally, and retries until the write is applied. */
   readonly compareAndSet: (key: string) => Promise<void>;
+  readonly operations: NodeOperations;
+  /** False for a baseline that predates transactions. */
+  readonly hasTransactions: boolean;
   readonly pids: () => readonly number[];
   /** The processes whose main threads are measured; absent for etcd, which has no main thread. */
   readonly mainPids?: () => readonly number[];

@@ -10,7 +10,7 @@ import type { Figures } from '../support/measure.ts';
 import type { RunScope } from '../support/run-scope.ts';
 import { thisBuild } from '../support/servers/cluster.ts';
 import { type Driver, fillCallers, type Store } from './driver.ts';
-import { type ClientName, type WorkloadName, workloads } from './workload.ts';
+import { type ClientName, prefixOf, type WorkloadName, workloads } from './workload.ts';
 
 const keysDrawnPerSecond = 100_000;
 const fillAttemptsMax = 5;
@@ -32,9 +32,8 @@ export async function goDrivers(
   scope.defer(disconnect);
   const send = ({ store, addresses }: Store, name: WorkloadName, job: object) => {
     generator ??= startGenerator(program);
-    const workload = workloads[name];
-    const prefix = workload.ownKeys === undefined ? 'bench:' : `${name}/`;
-    return generator.send({ store, addresses, certificate, ...workload, prefix, ...job });
+    const workload = { ...workloads[name], prefix: prefixOf(name) };
+    return generator.send({ store, addresses, certificate, ...workload, ...job });
   };
   const write = async (store: Store, name: WorkloadName, sequence: number[], callers: number) => {
     for (let attempt = 1; !scope.signal.aborted; attempt++) {

@@ -13,7 +13,7 @@ import { formatWorkloads, type WorkloadSettings } from './report.ts';
 import { type Scenario, scenariosOf, tableScenarios } from './scenarios.ts';
 import { clientNames, defaultWorkloadNames, workloadNames, workloads } from './workload.ts';
 
-const workloadLines = workloadNames.map((name) => `  ${name.padEnd(19)}${workloads[name].title}`);
+const workloadLines = workloadNames.map((name) => `  ${name.padEnd(20)}${workloads[name].title}`);
 
 const help = `npm run bench -- workloads [options]: compares builds of Quorate with etcd, in one table
 
@@ -27,12 +27,14 @@ const help = `npm run bench -- workloads [options]: compares builds of Quorate w
   --workloads A,B    workloads from the list below; ${defaultWorkloadNames.join(',')}
   --callers N,N      concurrent callers; 1,16,256, but 16 for large values and JSON, and 1 for watch
   --clients A,B      grpc-go (unary calls), grpc-go-pipeline (Pipeline streams to Quorate; put and
-                     get only), node (the typed client and the etcd3 package; put, get, YCSB and
-                     CAS); all
+                     get only), node (the typed client and the etcd3 package; no JSON, creates,
+                     counters, locks or watches); all
   --keys N           keys with 100-byte values in each cluster; 100000
   --nodes N          nodes in each cluster; 3
   --rounds N         turns of each cluster per row; 5
   --seconds N        length of a turn, to which the warm-up is proportional; 2
+  --round-trip-ms N  delay the clients' connections, which then all go to one node: Quorate's first,
+                     or etcd's leader; 0
   --tls              use mutual TLS for the clients and peers of both stores
   --workers N        worker processes per node of this build (alias --doors); 0
   --out DIR          write DIR/benchmark.md and DIR/images/benchmark.svg
@@ -40,7 +42,8 @@ const help = `npm run bench -- workloads [options]: compares builds of Quorate w
 
 ${workloadLines.join('\n')}
 
-Needs "etcd" on the path, and "go" for the grpc-go clients. Data is stored under TMPDIR.
+Needs "etcd" on the path, and "go" for the grpc-go clients and for workloads with their own keys.
+ Data is stored under TMPDIR.
 Exits with 1 if a result is wrong.
 `;
 
@@ -50,6 +53,7 @@ const options = {
   nodes: { type: 'string', default: '3' },
   rounds: { type: 'string', default: '5' },
   seconds: { type: 'string', default: '2' },
+  'round-trip-ms': { type: 'string', default: '0' },
   callers: { type: 'string' },
   workloads: { type: 'string' },
   clients: { type: 'string' },
@@ -74,6 +78,7 @@ await runMain(help, options, async (values, scope) => {
     seconds: readNumber(seconds, '--seconds', 0.1, 60),
     scenarios: table ? tableScenarios : readScenarios(values),
     tls: values.tls,
+    roundTripMs: readNumber(values['round-trip-ms'], '--round-trip-ms', 0, 1_000),
     variants: [...new Set(variants)],
     baselines: values.baseline ?? [],
   };

@@ -23,6 +23,8 @@ export interface WorkloadSettings {
   readonly seconds: number;
   readonly scenarios: readonly Scenario[];
   readonly tls: boolean;
+  /** The delay between the clients and the one node that they call; 0 for all nodes without a delay. */
+  readonly roundTripMs: number;
   /** Environment assignments and node flags of each Quorate cluster of this build. */
   readonly variants: readonly string[];
   /** Directories of other builds. */
@@ -65,7 +67,7 @@ export function titleOf({ workload, client }: Scenario): string {
 
 /** Formats a table with a row per scenario, followed by the conditions, memory and failures. */
 export function formatWorkloads(
-  { keys, nodes, rounds, seconds, scenarios, tls }: WorkloadSettings,
+  { keys, nodes, rounds, seconds, scenarios, tls, roundTripMs }: WorkloadSettings,
   results: readonly WorkloadResult[],
 ): string {
   const lines = scenarios.flatMap(({ client, workload, callers }): Line[] => {
@@ -74,11 +76,11 @@ export function formatWorkloads(
     );
     return first === undefined ? [] : [[first, ...others]];
   });
-  const clusters = lines[0]?.map(({ cluster }) => cluster) ?? [];
+  const clusters = [...new Set(results.map(({ cluster }) => cluster))];
   const perCluster = (unit: string, cell: (result: WorkloadResult) => string | undefined) =>
     clusters.map((cluster, index) => ({
       head: index === 0 ? `${unit}: ${cluster}` : cluster,
-      cell: (line: Line) => line[index] && cell(line[index]),
+      cell: (line: Line) => line.filter((row) => row.cluster === cluster).map(cell)[0],
     }));
   const columns: readonly Column<Line>[] = [
     { head: 'Workload', cell: ([first]) => titleOf(first), isText: true },
@@ -91,6 +93,7 @@ export function formatWorkloads(
   const notes = [
     `Medians of ${rounds} × ${seconds} s. Parentheses hold the figure divided by etcd's. The range is that of the throughput ratios in single rounds.`,
     `${nodes} nodes per cluster, ${formatCount(keys)} keys, ${tls ? 'mutual' : 'no'} TLS; ${describeMachine()}.`,
+    ...(roundTripMs > 0 ? [`Clients call one node, with a round trip of ${roundTripMs} ms.`] : []),
     ...clusters.flatMap((name) => memoryNote(results.filter(({ cluster }) => cluster === name))),
     ...results.flatMap(failureNote),
   ];

@@ -22,6 +22,7 @@ export interface Workload {
     | 'increment'
     | 'list'
     | 'lock'
+    | 'transact'
     | 'watch';
   readonly distribution: Distribution | 'one-key';
   /** Quorate receives the value as JSON if `isJson` is set. etcd always stores its text. */
@@ -32,7 +33,7 @@ export interface Workload {
   readonly readShare: number;
   /** YCSB's read-modify-write: a get and an unconditional put, counted as one operation. */
   readonly readBeforeWrite?: boolean;
-  /** The keys that a list reads, or the watchers that a put must reach. */
+  /** The keys of a list or a transaction, or the watchers that a put must reach. */
   readonly fanOut?: number;
   readonly hasRequestId?: boolean;
   /** Where lock calls go: to a random node, to a node assigned to the caller, or to the first node. */
@@ -47,7 +48,8 @@ const put: Workload = {
   value,
   readShare: 0,
 };
-const ycsb: Workload = { ...put, clients: ['grpc-go', 'node'], distribution: 'zipf' };
+const unpipelined: Workload = { ...put, clients: ['grpc-go', 'node'] };
+const ycsb: Workload = { ...unpipelined, distribution: 'zipf' };
 const cas: Workload = { ...put, clients: ['node'], operation: 'cas' };
 const goOnly: Workload = { ...put, clients: ['grpc-go'] };
 const counter: Workload = { ...goOnly, operation: 'increment', distribution: 'one-key' };
@@ -58,7 +60,7 @@ const session: Workload = { ...goOnly, value: textValue(1_024) };
 function sized(call: 'Put' | 'Get', kibibytes: number, format: 'text' | 'JSON'): Workload {
   const isJson = format === 'JSON';
   return {
-    ...goOnly,
+    ...(isJson ? goOnly : unpipelined),
     title: `${call}, ${kibibytes} KiB${isJson ? ' of JSON' : ''}`,
     value: (isJson ? jsonValue : textValue)(kibibytes * 1_024),
     isJson,
@@ -71,7 +73,14 @@ function sized(call: 'Put' | 'Get', kibibytes: number, format: 'text' | 'JSON'):
 /** Callers list random prefixes, so that concurrent calls can rarely share a response. */
 function list(fanOut: number, prefixes: number): Workload {
   const title = `List ${fanOut.toLocaleString('en-US')} keys`;
-  return { ...goOnly, title, operation: 'list', fanOut, ownKeys: fanOut * prefixes };
+  return { ...unpipelined, title, operation: 'list', fanOut, ownKeys: fanOut * prefixes };
+}
+
+/** A transaction creates new keys, or overwrites consecutive ones of 100 keys that all callers share. */
+function transact(fanOut: number, keys: 'new' | 'shared'): Workload {
+  const title = `Transaction, ${fanOut} ${keys} keys`;
+  const ownKeys = keys === 'shared' ? { ownKeys: 100 } : {};
+  return { ...unpipelined, title, operation: 'transact', fanOut, ...ownKeys };
 }
 
 const definitions = {
@@ -95,7 +104,13 @@ const definitions = {
   'list-10': list(10, 200),
   list: list(1_000, 10),
   'put-ttl': { ...session, title: 'Create with a TTL, 1 KiB', operation: 'put-ttl' },
-  touch: { ...session, title: 'Get and Expire, 1 KiB', operation: 'touch', ownKeys: 500 },
+  touch: {
+    ...session,
+    title: 'Get and Expire, 1 KiB',
+    clients: unpipelined.clients,
+    operation: 'touch',
+    ownKeys: 500,
+  },
   create: { ...goOnly, title: 'Create if absent, with a TTL', operation: 'create' },
   cas: { ...cas, title: 'CAS' },
   'cas-one-key': { ...cas, title: 'CAS of a shared key', distribution: 'one-key' },
@@ -105,6 +120,13 @@ const definitions = {
   lock: { ...lock, title: 'Lock, one node per caller', routing: 'own-node' },
   'lock-any-node': { ...lock, title: 'Lock', routing: 'any-node' },
   'lock-one-node': { ...lock, title: 'Lock, one node', routing: 'first-node' },
+  'transact-2': transact(2, 'new'),
+  'transact-3': transact(3, 'new'),
+  'transact-8': transact(8, 'new'),
+  'transact-64': transact(64, 'new'),
+  'transact-shared-2': transact(2, 'shared'),
+  'transact-shared-8': transact(8, 'shared'),
+  'transact-shared-64': transact(64, 'shared'),
   watch: {
     ...goOnly,
     title: 'Put seen by 100 watchers',
@@ -118,3 +140,8 @@ const definitions = {
 export type WorkloadName = keyof typeof definitions;
 export const workloads: Readonly<Record<WorkloadName, Workload>> = definitions;
 export const workloadNames = Object.keys(definitions) as readonly WorkloadName[];
+
+/** The prefix of a workload's keys, which end with a number. */
+export function prefixOf(name: WorkloadName): string {
+  return workloads[name].ownKeys === undefined ? 'bench:' : `${name}/`;
+}

@@ -10,6 +10,8 @@ interface ClientOptions {
   /** The built checkout that provides the client; this checkout by default. */
   readonly build?: string;
   readonly certificates?: Certificates | undefined;
+  /** The only address to call. */
+  readonly coordinator?: string | undefined;
 }
 
 /** Imports an entry point of a built checkout. Builds differ in layout, so its exports locate the file. */
@@ -22,7 +24,7 @@ export function importFrom<Module>(build: string, entryPoint: string): Promise<M
 export async function connectClient(
   scope: RunScope,
   { addresses }: Cluster,
-  { build = thisBuild, certificates }: ClientOptions = {},
+  { build = thisBuild, certificates, coordinator }: ClientOptions = {},
 ): Promise<QuorateClient> {
   const library = await importFrom<{ QuorateClient: typeof QuorateClient }>(
     build,
@@ -30,6 +32,7 @@ export async function connectClient(
   );
   const client = await library.QuorateClient.connect(`quorate://${addresses.join(',')}`, {
     ...(certificates && { certificate: certificates.client }),
+    ...(coordinator && { coordinator }),
   });
   scope.defer(() => client.close());
   return client;

@@ -122,7 +122,7 @@ func (j *job) operation(caller int) func(ctx context.Context, keyNumber int) err
 	default:
 		call = map[string]func(context.Context, *grpc.ClientConn, int) error{
 			"mix": j.unaryMix, "list": j.list, "create": j.create, "increment": j.increment,
-			"put-ttl": j.putNewWithTTL, "touch": j.touch,
+			"put-ttl": j.putNewWithTTL, "touch": j.touch, "transact": j.transact,
 		}[j.Operation]
 	}
 	return func(ctx context.Context, keyNumber int) error { return call(ctx, conns[rand.N(len(conns))], keyNumber) }

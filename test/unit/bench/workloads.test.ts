@@ -11,7 +11,7 @@ import { measureTurns } from '../../../bench/workloads/measure-turns.ts';
 import { workloadClient } from '../../../bench/workloads/node-driver.ts';
 import { formatWorkloads, workloadResults } from '../../../bench/workloads/report.ts';
 import { type Scenario, scenariosOf } from '../../../bench/workloads/scenarios.ts';
-import { defaultWorkloadNames, workloads } from '../../../bench/workloads/workload.ts';
+import { defaultWorkloadNames } from '../../../bench/workloads/workload.ts';
 import { benchKey } from '../../../src/cli/bench/load.ts';
 import { skipWithoutLinux } from '../../support/requirements.ts';
 
@@ -27,7 +27,7 @@ describe('the workload benchmark', () => {
     it(`makes ${gets} gets and ${puts} puts in 100 operations of ${name}`, async ({ mock }) => {
       const store = { get: mock.fn(async () => value), put: mock.fn(async () => undefined) };
       for (let index = 0; index < 100; index++) {
-        const client = workloadClient({ fraction: () => index / 100 }, store, workloads[name]);
+        const client = workloadClient({ fraction: () => index / 100 }, store, name);
         assert.equal(await client.call(benchKey(index)), true);
       }
       assert.deepEqual([store.get.mock.callCount(), store.put.mock.callCount()], [gets, puts]);
@@ -37,7 +37,7 @@ describe('the workload benchmark', () => {
   it('counts a missing key as a wrong result', async ({ mock }) => {
     const store = { get: mock.fn(async () => undefined), put: async () => undefined };
     assert.equal(
-      await workloadClient({ fraction: () => 0 }, store, workloads.get).call(benchKey(7)),
+      await workloadClient({ fraction: () => 0 }, store, 'get').call(benchKey(7)),
       false,
     );
     assert.deepEqual(store.get.mock.calls[0]?.arguments, ['bench:000007']);
@@ -45,7 +45,14 @@ describe('the workload benchmark', () => {
 
   const scenario = { client: 'node', workload: 'put', callers: 1 } as const;
   const sizes = { keys: 1, nodes: 3, rounds: 3, seconds: 1 };
-  const settings = { ...sizes, scenarios: [scenario], variants: [''], baselines: [], tls: false };
+  const settings = {
+    ...sizes,
+    scenarios: [scenario],
+    variants: [''],
+    baselines: [],
+    tls: false,
+    roundTripMs: 0,
+  };
 
   it('charges deferred CPU time to the turn before it, and prints the quotient of the medians', async () => {
     const clusterOf = (name: string, store: 'quorate' | 'etcd', rates: number[]) => ({
