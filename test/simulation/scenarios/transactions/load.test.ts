@@ -78,6 +78,28 @@ describe('a transaction on unshared keys', () => {
     });
   }
 
+  it('shares messages and fsyncs between its keys', async () => {
+    const costOf = async (keys: number) => {
+      const cost = { messages: 0, fsyncs: 0, ms: 0 };
+      const counting = (name: keyof typeof cost) => () => {
+        cost[name]++;
+        return 1;
+      };
+      const scene = await Scene.start({ flushMs: counting('fsyncs') });
+      scene.cluster.network.delayMs = counting('messages');
+      const steps = Array.from({ length: keys }, (_, key) => put(key, 'new'));
+      // The first transaction also persists which tokens its coordinator writes.
+      await scene.transact(steps);
+      await scene.time.advance(50);
+      Object.assign(cost, { messages: 0, fsyncs: 0, ms: -scene.time.nowMs });
+      assert.equal(await scene.transact(steps), 'applied');
+      return { ...cost, ms: cost.ms + scene.time.nowMs };
+    };
+    const [few, many] = [await costOf(2), await costOf(64)];
+    for (const name of ['messages', 'fsyncs', 'ms'] as const)
+      assert.ok(many[name] <= 1.25 * few[name], `${name}: ${many[name]} against ${few[name]}`);
+  });
+
   it('waits while the replicas hold as many intents as they may', async () => {
     const scene = await Scene.start({ capacity: { ...defaultCapacity, intentsMax: 2 } });
     const decision = scene.hold({ step: 'decide' });
