@@ -22,6 +22,9 @@ const deleteFlags = {
 
 type DeleteArgs = ValuesOf<typeof deleteFlags>;
 
+/** Small, because each get returns up to 1 MiB, and the wait for the others counts towards its timeout. */
+const previewBatchKeys = 8;
+
 /** `quorate delete`. With `--prefix` or `--dry-run`, `-o json` prints `{count, dryRun}`. */
 export const deleteCommand = defineCommand({
   names: ['delete', 'del'],
@@ -104,9 +107,14 @@ async function previewKeys(
   const { consistency, ifVersion } = args;
   const matches = new Set<string>();
   await session.ask(args, async (client) => {
-    for (const key of keys) {
+    const isMatch = async (key: string): Promise<boolean> => {
       const { value, version } = await client.get(parseKey(key), { consistency });
-      if (value !== undefined && version === (ifVersion ?? version)) matches.add(key);
+      return value !== undefined && version === (ifVersion ?? version);
+    };
+    for (let from = 0; from < keys.length; from += previewBatchKeys) {
+      const batch = keys.slice(from, from + previewBatchKeys);
+      const results = await Promise.all(batch.map(isMatch));
+      for (const [index, key] of batch.entries()) if (results[index]) matches.add(key);
     }
   });
   if (args.output === 'table') for (const key of matches) session.print(formatKey(parseKey(key)));
