@@ -119,7 +119,10 @@ export class ClientListener {
     routeHttp2Streams(components, (session) => {
       const connection = connectionOf(session.socket);
       if (connection instanceof SocketConnection) connection.session = session;
-      session.on('error', (error) => this.#reportHttp2Error(error, connection));
+      // This is no warning: Node.js reports grpc-go's normal close with the same error as too many cancelled calls.
+      session.on('error', ({ message: reason }) =>
+        logger.debug('an HTTP/2 connection failed', { peer: connection.peer, reason }),
+      );
     });
     const onSecure = (socket: TLSSocket, proof: Proof): void => {
       const connection = new SocketConnection(socket, proof);
@@ -241,13 +244,6 @@ export class ClientListener {
     // The HTTP server allows half-open sockets, which would outlive a disconnected HTTP/2 client.
     socket.allowHalfOpen = false;
     this.#injector.injectConnection(socket);
-  }
-
-  /** Node.js reports an exceeded limit on cancelled calls with the same code as a malformed frame. */
-  #reportHttp2Error({ code, message }: NodeJS.ErrnoException, { peer }: ClientConnection): void {
-    if (code !== 'ERR_HTTP2_ERROR') return;
-    const event = 'closed a connection whose client cancelled too many calls or violated HTTP/2';
-    this.#warnings.warn(event, { peer, reason: message });
   }
 
   #rejectOverLimit(socket: Socket): void {

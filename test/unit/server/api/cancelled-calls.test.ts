@@ -87,12 +87,18 @@ it('does not make a call wait for the cancelled calls before it', async (context
   assert.deepEqual([open.has('/next'), iterations.callCount()], [true, 1]);
 });
 
-it('closes a connection that resets streams without end, and logs that', async (context) => {
-  const { socket, warnings, send, newIds } = await start(context);
+it('closes a connection that resets streams without end', async (context) => {
+  const { socket, send, newIds } = await start(context);
   const [id = 0] = newIds(1);
   await send([opening(id)]);
   const resets = Buffer.concat(Array(10_000).fill(reset(id)));
   for (let batch = 0; batch < 100 && !socket.closed; batch++) await send([resets]);
   assert.equal(socket.closed, true);
-  assert.match(warnings.join(), /cancelled too many calls/);
+});
+
+it('logs no warning when a client closes as grpc-go does, naming its own last stream', async (context) => {
+  const { socket, warnings, send } = await start(context);
+  await send([frame(7, 0, 0, Buffer.of(0, 0, 0, 1, 0, 0, 0, constants.NGHTTP2_NO_ERROR))]);
+  await until('the connection closes', () => socket.closed);
+  assert.deepEqual(warnings, []);
 });
