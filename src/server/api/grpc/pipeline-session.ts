@@ -205,10 +205,12 @@ export class PipelineSession {
     const onError = (thrown: unknown) => this.#onError(id, reserved, thrown, execution);
     if (kind === 'list') {
       this.#lists.add(id);
-      return void readListPage(this.#components, request.query, context).then(
-        (page) => this.#complete(reserved, { id, kind, page }, execution),
-        onError,
-      );
+      return void readListPage(
+        this.#components,
+        this.#delivery.client,
+        request.query,
+        context,
+      ).then((page) => this.#complete(reserved, { id, kind, page }, execution), onError);
     }
     try {
       Promise.resolve(this.#components.handlers[kind](request, context)).then(

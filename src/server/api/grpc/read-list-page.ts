@@ -6,6 +6,13 @@ import type { Clock } from '../../../runtime/clock.ts';
 import { encodeListed } from '../../../wire/codecs/listed-codec.ts';
 import type { EncodedListPage } from '../../../wire/codecs/pipeline-response-codec.ts';
 import type { Handlers } from '../request/engine.ts';
+import { type Client, Delivery, type ResponseQuota } from '../request/response-quota.ts';
+
+interface ListPageComponents {
+  readonly clock: Clock;
+  readonly handlers: Pick<Handlers, 'list'>;
+  readonly responseQuota: ResponseQuota;
+}
 
 /** The page ends with the part that reaches this size. A larger part comes alone, or not at all. */
 const pageBytes = 256 * 1024;
@@ -14,12 +21,15 @@ const gatherMsMax = 100;
 
 /** Reads through the handler of the List stream. At the timeout, the page has the keys that were found so far. */
 export function readListPage(
-  { clock, handlers }: { readonly clock: Clock; readonly handlers: Pick<Handlers, 'list'> },
+  { clock, handlers, responseQuota }: ListPageComponents,
+  client: Client,
   query: ListQuery,
   { caller, onCancel, timeoutMs }: CallContext,
 ): Promise<EncodedListPage> {
   const { promise, resolve, reject } = Promise.withResolvers<EncodedListPage>();
   const parts: Buffer[] = [];
+  // The handler's own page can be much larger than the response, and outlive it.
+  const delivery = new Delivery(client);
   let cancel: (() => void) | undefined;
   let isEnded = false;
   const end = (hasMore: boolean): void => {
@@ -33,6 +43,7 @@ export function readListPage(
     for await (const part of handlers.list(query, {
       caller,
       onCancel: (given) => (cancel = given),
+      retain: (page) => responseQuota.retain(delivery, page),
     })) {
       // After `end`, the handler usually stops by itself. Leaving the loop counts as a cancelled call.
       if (isEnded) break;
@@ -48,6 +59,7 @@ export function readListPage(
   void gather()
     .catch(reject)
     .then(() => {
+      responseQuota.close(delivery);
       for (const timer of timers) timer.cancel();
     });
   return promise;

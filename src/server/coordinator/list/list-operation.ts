@@ -70,7 +70,8 @@ export class ListOperation {
         const hasMore = remaining !== undefined && this.#keysLeft > 0;
         if (hasMore && !isCrowded) reading = this.#read(remaining);
         if (taken.length > 0) yield taken;
-        if (hasMore && isCrowded) reading = this.#read(remaining);
+        // The list may have been cancelled meanwhile, and would hold its page during another read.
+        if (hasMore && isCrowded && this.#keysLeft > 0) reading = this.#read(remaining);
       }
     } finally {
       openLists.count--;

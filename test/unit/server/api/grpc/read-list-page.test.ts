@@ -5,6 +5,8 @@ import { everything } from '../../../../../src/model/key-range.ts';
 import { PackedRecord } from '../../../../../src/model/packed-records.ts';
 import { readListPage } from '../../../../../src/server/api/grpc/read-list-page.ts';
 import type { Handlers } from '../../../../../src/server/api/request/engine.ts';
+import { ResponseQuota, Retained } from '../../../../../src/server/api/request/response-quota.ts';
+import { closedConnection } from '../../../../../src/server/api/request/socket-connection.ts';
 import { textValue } from '../../../../support/simulated-cluster.ts';
 import { SimulatedHost, SimulatedTime } from '../../../../support/simulated-time.ts';
 
@@ -20,8 +22,10 @@ const query = {
 /** Reads a page from a list whose parts have one key each, and each take some time. */
 async function read(...parts: readonly (readonly [valueBytes: number, delayMs: number])[]) {
   const time = new SimulatedTime();
+  const clock = new SimulatedHost(time);
+  const responseQuota = new ResponseQuota(clock, { cutOff: () => assert.fail('cut off') });
   let hasReturned = false;
-  const list: Handlers['list'] = async function* (_query, { onCancel }) {
+  const list: Handlers['list'] = async function* (_query, { onCancel, retain }) {
     let isCancelled = false;
     onCancel?.(() => (isCancelled = true));
     for (const [index, [valueBytes, delayMs]] of parts.entries()) {
@@ -31,6 +35,8 @@ async function read(...parts: readonly (readonly [valueBytes: number, delayMs: n
         version: { clock: 1n << 16n, node: 'a' },
         value: textValue('v'.repeat(valueBytes)),
       };
+      retain?.(new Retained(valueBytes));
+      assert.equal(responseQuota.bytes, valueBytes, 'the current part is charged');
       yield {
         entries: [PackedRecord.of({ key: Uint8Array.of(index), record })],
         isKeysOnly: false,
@@ -39,11 +45,13 @@ async function read(...parts: readonly (readonly [valueBytes: number, delayMs: n
     hasReturned = true;
   };
   const startMs = time.nowMs;
-  const components = { clock: new SimulatedHost(time), handlers: { list } };
-  const page = await time.settle(readListPage(components, query, { timeoutMs: 1_000 }));
+  const components = { clock, handlers: { list }, responseQuota };
+  const client = { connection: closedConnection };
+  const page = await time.settle(readListPage(components, client, query, { timeoutMs: 1_000 }));
   const tookMs = time.nowMs - startMs;
   await time.advance(5_000);
   assert.ok(hasReturned, 'the handler ends normally');
+  assert.equal(responseQuota.bytes, 0);
   const keys = ListResponse.decode(Buffer.concat(page.parts)).entries.length;
   return { keys, hasMore: page.hasMore, tookMs };
 }
