@@ -24,6 +24,8 @@ export interface AuditedKey {
   readonly writes: Map<string, StoredWrite[]>;
   /** Every record that a replica has begun to store, by version. */
   readonly records: Map<string, VersionedValue>;
+  /** The node and the version of each of those writes. */
+  readonly begun: Set<string>;
 }
 
 /** What the audits of all nodes know about their cluster. */
@@ -47,7 +49,13 @@ export class AuditedCluster {
   keyOf(key: Uint8Array, { partitioner }: Ring): AuditedKey {
     return entryOf(this.#keys, bytesToMapKey(key), () => {
       const token = partitioner.tokenOf(key);
-      const added = { key: Uint8Array.from(key), token, writes: new Map(), records: new Map() };
+      const added = {
+        key: Uint8Array.from(key),
+        token,
+        writes: new Map(),
+        records: new Map(),
+        begun: new Set<string>(),
+      };
       entryOf(this.#keysByToken, token, () => []).push(added);
       return added;
     });

@@ -10,7 +10,10 @@ import type {
   ReplicaReply,
   ReplicaRequest,
 } from '../../../src/server/protocol/replica-messages.ts';
-import { visibleVersion } from '../../../src/server/storage/records/visible-version.ts';
+import {
+  versionUnlessCorrupt,
+  visibleVersion,
+} from '../../../src/server/storage/records/visible-version.ts';
 import type { SimulatedHost } from '../simulated-time.ts';
 import { type AuditedCluster, type AuditedKey, entryOf } from './audited-cluster.ts';
 
@@ -169,15 +172,22 @@ export class AuditedNode {
   #observeStorage(): void {
     const { storage } = this.parts;
     this.before(storage, 'applyBatch', (records) => {
-      const [ring, begunAt] = [this.ring, this.#cluster.nextSequence()];
+      const [ring, sequence] = [this.ring, this.#cluster.nextSequence()];
       const begun = records.map(({ key: bytes, record: full }) => {
         const key = this.keyOf(bytes);
         const record = { ...full, value: full.value && { ...full.value, bytes: noBytes } };
         for (const listener of this.#storeListeners) listener(key, record);
-        return { key, record: entryOf(key.records, formatVersion(record.version), () => record) };
+        const version = formatVersion(record.version);
+        // An earlier process may have been killed after it stored the record, but before its write returned.
+        const wasStored =
+          key.begun.has(`${this.name} ${version}`) &&
+          compareVersions(versionUnlessCorrupt(storage, bytes), record.version) === 0;
+        key.begun.add(`${this.name} ${version}`);
+        const known = entryOf(key.records, version, () => record);
+        return { key, record: known, begunAt: wasStored ? 0 : sequence };
       });
       return this.onFulfilled((versions: readonly Version[]) => {
-        for (const [index, { key, record }] of begun.entries()) {
+        for (const [index, { key, record, begunAt }] of begun.entries()) {
           const writes = entryOf(key.writes, this.copyOf(key.token, ring), () => []);
           const isHeld = compareVersions(versions[index], record.version) === 0;
           if (!isHeld || compareVersions(record.version, writes.at(-1)?.record.version) <= 0)
