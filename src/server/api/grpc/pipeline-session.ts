@@ -191,18 +191,30 @@ export class PipelineSession {
     try {
       this.#start(id, reserved, call.request(), timeoutMs);
     } catch (thrown: unknown) {
-      this.#onError(id, reserved, thrown, undefined);
+      this.#complete(reserved, this.#errorOf(id, thrown, undefined), undefined);
     }
   }
 
-  #start(id: number, reserved: number, request: PipelinedRequest, timeoutMs: number): void {
+  #start(id: number, estimate: number, request: PipelinedRequest, timeoutMs: number): void {
+    const { responseQuota } = this.#components;
     const onCancel = (cancel: () => void) => {
       this.#open.set(id, cancel);
     };
+    // A large value counts toward both limits while it waits for the pacer.
+    let valueBytes = 0;
+    const onLargeValue = (bytes: number) => {
+      valueBytes = bytes;
+      this.#window.noteResponse(estimate, bytes);
+      responseQuota.add(this.#delivery, bytes);
+    };
     const { kind } = request;
     const execution = methods[kind].isWrite ? new Execution() : undefined;
-    const context = { timeoutMs, onCancel, caller: this.#caller, execution };
-    const onError = (thrown: unknown) => this.#onError(id, reserved, thrown, execution);
+    const context = { timeoutMs, onCancel, onLargeValue, caller: this.#caller, execution };
+    const complete = (response: CallResponse) => {
+      if (valueBytes > 0) responseQuota.taken(this.#delivery, valueBytes);
+      this.#complete(valueBytes || estimate, response, execution);
+    };
+    const onError = (thrown: unknown) => complete(this.#errorOf(id, thrown, execution));
     if (kind === 'list') {
       this.#lists.add(id);
       return void readListPage(
@@ -210,11 +222,11 @@ export class PipelineSession {
         this.#delivery.client,
         request.query,
         context,
-      ).then((page) => this.#complete(reserved, { id, kind, page }, execution), onError);
+      ).then((page) => complete({ id, kind, page }), onError);
     }
     try {
       Promise.resolve(this.#components.handlers[kind](request, context)).then(
-        (result) => this.#complete(reserved, responseOf(id, kind, result), execution),
+        (result) => complete(responseOf(id, kind, result)),
         onError,
       );
     } catch (thrown: unknown) {
@@ -222,9 +234,8 @@ export class PipelineSession {
     }
   }
 
-  #onError(id: number, reserved: number, thrown: unknown, execution: Execution | undefined): void {
-    const error = toHandlerError(thrown, this.#components.logger, execution);
-    this.#complete(reserved, { id, kind: 'error', error }, execution);
+  #errorOf(id: number, thrown: unknown, execution: Execution | undefined): CallResponse {
+    return { id, kind: 'error', error: toHandlerError(thrown, this.#components.logger, execution) };
   }
 
   /** Queues a response. A large one over the quota becomes OVERLOADED, unless a write may have applied. */
@@ -240,8 +251,7 @@ export class PipelineSession {
     } catch (thrown: unknown) {
       // Record the real size, so that the window admits fewer calls.
       this.#window.noteResponse(reserved, bytes);
-      const error = toHandlerError(thrown, this.#components.logger, execution);
-      this.#enqueue(bytes, { id, kind: 'error', error });
+      this.#enqueue(bytes, this.#errorOf(id, thrown, execution));
     }
   }
 

@@ -1,5 +1,4 @@
 import { type CapacityLimits, defaultCapacity } from '../../../base/capacity-limits.ts';
-import { smallValueBytesMax } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { TransactionResult } from '../../../model/transaction.ts';
 import type { Clock } from '../../../runtime/clock.ts';
@@ -12,6 +11,8 @@ import type { Handlers, HandlersWith, StreamHandler, UnaryHandler } from './engi
 const requestWork = 0.25;
 /** The memory of a waiting request, apart from its body. */
 const requestBytes = 4 * 1024;
+/** Encoding a smaller value costs no more than the request did. */
+const smallBytesMax = 16 * 1024;
 /** The size of a page of an export, which is unknown before it is encoded. */
 const pageBytes = 256 * 1024;
 
@@ -25,8 +26,6 @@ export class ClientPacer {
   readonly #onOverload: OverloadListener | undefined;
   readonly #capacity: CapacityLimits;
   #waitingBytes = 0;
-  /** The values of the unary results that are waiting. */
-  #resultBytes = 0;
 
   constructor(
     clock: Clock,
@@ -45,7 +44,13 @@ export class ClientPacer {
    */
   admit(bodyBytes: number, start: () => void): void {
     const bytes = requestBytes + bodyBytes;
-    if (this.#waitingBytes + bytes > this.#capacity.requestBytesInFlightMax) throw this.#refusal();
+    if (this.#waitingBytes + bytes > this.#capacity.requestBytesInFlightMax) {
+      this.#onOverload?.('requests');
+      throw QuorateError.overloaded(
+        {},
+        'Too many requests are waiting: retry, or use another node',
+      );
+    }
     this.#waitingBytes += bytes;
     const task = () => {
       this.#waitingBytes -= bytes;
@@ -76,18 +81,9 @@ export class ClientPacer {
     const pace = (result: Result) => {
       const read: KeyResult | TransactionResult = 'current' in result ? result.current : result;
       const bytes = ('record' in read && read.record?.value?.bytes.length) || 0;
-      if (bytes <= smallValueBytesMax) return result;
-      this.#resultBytes += bytes;
-      return this.#turn(bytes).then(() => {
-        this.#resultBytes -= bytes;
-        return result;
-      });
+      return bytes > smallBytesMax ? this.#turn(bytes).then(() => result) : result;
     };
-    return (request, context) => {
-      // Pipelined calls start without `admit`, and so do not wait behind the results.
-      if (this.#resultBytes > this.#capacity.readBytesInFlightMax) throw this.#refusal();
-      return Promise.resolve(handle(request, context)).then(pace);
-    };
+    return (request, context) => Promise.resolve(handle(request, context)).then(pace);
   }
 
   #paceStream<Request, Response>(
@@ -103,11 +99,6 @@ export class ClientPacer {
     }
     // Calling the handler outside the generator keeps its argument errors synchronous.
     return (request, context) => pace(handle(request, context));
-  }
-
-  #refusal(): QuorateError {
-    this.#onOverload?.('requests');
-    return QuorateError.overloaded({}, 'Too many requests are waiting: retry, or use another node');
   }
 
   #turn(bytes: number): Promise<void> {

@@ -1,23 +1,32 @@
 /** Reads of large values, whose memory the node cannot know when it admits them. */
+
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { defaultCapacity } from '../../../../src/base/capacity-limits.ts';
 import { everything } from '../../../../src/model/key-range.ts';
+import type { ReadRequest } from '../../../../src/model/request.ts';
+import { connectClient } from '../../../support/simulated-client.ts';
 import { SimulatedCluster } from '../../../support/simulated-cluster.ts';
 
-it('refuses the excess of a burst of gets that the local replica answers at once', async () => {
-  const capacity = { ...defaultCapacity, readBytesInFlightMax: 250_000 };
+it('answers a whole burst of local reads, of which the node holds only a window at a time', async (context) => {
+  const capacity = { ...defaultCapacity, pipelineBytesMax: 500_000, readBytesInFlightMax: 500_000 };
   const cluster = await SimulatedCluster.start({ nodes: 3, capacity });
-  await cluster.put('replica0', 1, 'x'.repeat(100_000), 'ALL');
-  const get = () =>
-    cluster.startRead('replica0', 1, 'ONE', 2_000).then(
-      () => 'read',
-      ({ code }) => code,
-    );
-  for (let burst = 0; burst < 2; burst++) {
-    const outcomes = await cluster.time.settle(Promise.all(Array.from({ length: 5 }, get)));
-    assert.deepEqual(outcomes, ['read', 'read', 'read', 'OVERLOADED', 'OVERLOADED']);
-  }
+  const client = await cluster.time.settle(connectClient(cluster, { coordinator: 'replica0' }));
+  const value = 'x'.repeat(100_000);
+  await cluster.time.settle(client.put(1, value, { consistency: 'ALL' }));
+  const getMany = (key: number) =>
+    cluster.time.settle(client.getMany(Array(100).fill(key), { consistency: 'ONE' }));
+  // Small responses make the pipeline expect more of them.
+  await getMany(2);
+  const { coordinator } = cluster.engine('replica0').parts;
+  const get = coordinator.get.bind(coordinator);
+  let [held, heldMax] = [0, 0];
+  context.mock.method(coordinator, 'get', (request: ReadRequest) => {
+    heldMax = Math.max(heldMax, ++held);
+    return get(request).finally(() => held--);
+  });
+  assert.ok((await getMany(1)).every((read) => read === value));
+  assert.equal(heldMax, 5);
 });
 
 it('reads no further page for a cancelled list among many', async () => {

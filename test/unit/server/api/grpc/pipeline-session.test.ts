@@ -161,6 +161,17 @@ it('queues the response of an applied write without the written value', () => {
 });
 
 describe('a pipeline', () => {
+  it('charges a large value to the quota from its read until its response or error is sent', async () => {
+    const pipeline = new ManualPipeline();
+    pipeline.send(get(1), get(2));
+    for (const { request } of pipeline.reads) request.onLargeValue?.(1_000_000);
+    assert.ok(pipeline.responseQuota.bytes >= 2_000_000);
+    pipeline.reads[0]?.resolve(absent);
+    pipeline.reads[1]?.reject(new QuorateError('READ_TIMEOUT'));
+    await pipeline.time.advance(1);
+    assert.deepEqual([pipeline.ids.flat(), pipeline.responseQuota.bytes], [[1, 2], 0]);
+  });
+
   it('responds in completion order, batching each event-loop turn', async () => {
     const pipeline = new ManualPipeline();
     pipeline.send(get(1), put(2, 'x'), get(3));

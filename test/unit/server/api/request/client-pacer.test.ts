@@ -35,18 +35,6 @@ describe('ClientPacer', () => {
     admit();
   });
 
-  it('refuses calls while 64 MiB of results are waiting', async () => {
-    const record = textRecord(versionAt(1), 'x'.repeat(mebibyte));
-    const handlers = { get: async () => ({ record }) } as unknown as Handlers;
-    const paced = new ClientPacer(new FrozenClock()).paceResults(handlers);
-    const get = async () => paced.get({} as never, {} as never);
-    const results = Array.from({ length: 70 }, get);
-    await results[0];
-    await assert.rejects(get, { code: 'OVERLOADED' });
-    await Promise.all(results);
-    assert.deepEqual(await get(), { record });
-  });
-
   it('releases large results one per iteration', async () => {
     const record = textRecord(versionAt(1), 'x'.repeat(mebibyte));
     const handlers = { get: async () => ({ record }) } as unknown as Handlers;
