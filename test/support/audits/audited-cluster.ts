@@ -24,8 +24,8 @@ export interface AuditedKey {
   readonly writes: Map<string, StoredWrite[]>;
   /** Every record that a replica has begun to store, by version. */
   readonly records: Map<string, VersionedValue>;
-  /** The node and the version of each of those writes. */
-  readonly begun: Set<string>;
+  /** By node and version, when the write began that may have stored the record. */
+  readonly begun: Map<string, number>;
 }
 
 /** What the audits of all nodes know about their cluster. */
@@ -54,7 +54,7 @@ export class AuditedCluster {
         token,
         writes: new Map(),
         records: new Map(),
-        begun: new Set<string>(),
+        begun: new Map(),
       };
       entryOf(this.#keysByToken, token, () => []).push(added);
       return added;

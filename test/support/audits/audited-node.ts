@@ -179,12 +179,13 @@ export class AuditedNode {
         for (const listener of this.#storeListeners) listener(key, record);
         const version = formatVersion(record.version);
         // An earlier process may have been killed after it stored the record, but before its write returned.
+        const id = `${this.name} ${version}`;
         const wasStored =
-          key.begun.has(`${this.name} ${version}`) &&
+          key.begun.has(id) &&
           compareVersions(versionUnlessCorrupt(storage, bytes), record.version) === 0;
-        key.begun.add(`${this.name} ${version}`);
+        if (!wasStored) key.begun.set(id, sequence);
         const known = entryOf(key.records, version, () => record);
-        return { key, record: known, begunAt: wasStored ? 0 : sequence };
+        return { key, record: known, begunAt: key.begun.get(id) ?? sequence };
       });
       return this.onFulfilled((versions: readonly Version[]) => {
         for (const [index, { key, record, begunAt }] of begun.entries()) {
