@@ -205,13 +205,13 @@ export class PipelineSession {
     const onLargeValue = (bytes: number) => {
       valueBytes = bytes;
       this.#window.noteResponse(estimate, bytes);
-      responseQuota.add(this.#delivery, bytes);
+      responseQuota.chargePending(bytes);
     };
     const { kind } = request;
     const execution = methods[kind].isWrite ? new Execution() : undefined;
     const context = { timeoutMs, onCancel, onLargeValue, caller: this.#caller, execution };
     const complete = (response: CallResponse) => {
-      if (valueBytes > 0) responseQuota.taken(this.#delivery, valueBytes);
+      responseQuota.chargePending(-valueBytes);
       this.#complete(valueBytes || estimate, response, execution);
     };
     const onError = (thrown: unknown) => complete(this.#errorOf(id, thrown, execution));

@@ -145,6 +145,11 @@ export class ResponseQuota {
     return bytes <= smallBytesMax ? freeBytes > 0 : freeBytes >= bytes * freeFactor;
   }
 
+  /** Charges a value that has been read but is no response yet, so no client stalls it. A negative size releases it. */
+  chargePending(bytes: number): void {
+    this.#bytes += bytes;
+  }
+
   /** Charges a response that is about to be written. */
   add(delivery: Delivery, bytes: number): void {
     if (delivery.isOver) return;

@@ -161,6 +161,15 @@ it('queues the response of an applied write without the written value', () => {
 });
 
 describe('a pipeline', () => {
+  it('releases the large values that it has read once it is closed', async () => {
+    const pipeline = new ManualPipeline();
+    pipeline.send(get(1));
+    pipeline.reads[0]?.request.onLargeValue?.(1_000_000);
+    pipeline.session.onClosed();
+    await pipeline.time.advance(1);
+    assert.equal(pipeline.responseQuota.bytes, 0);
+  });
+
   it('charges a large value to the quota from its read until its response or error is sent', async () => {
     const pipeline = new ManualPipeline();
     pipeline.send(get(1), get(2));
