@@ -122,8 +122,8 @@ describe('the workload benchmark', () => {
       'grpc-go-pipeline put 1',
       'grpc-go-pipeline get 1',
     ]);
-    assert.deepEqual(labelsOf(scenariosOf(['grpc-go', 'node'], ['cas', 'list'], [1])), [
-      'grpc-go list 1',
+    assert.deepEqual(labelsOf(scenariosOf(['grpc-go', 'node'], ['cas', 'lock'], [1])), [
+      'grpc-go lock 1',
       'node cas 1',
     ]);
     assert.throws(() => scenariosOf(['node'], ['lock'], [1]), /lock needs --clients grpc-go/);
