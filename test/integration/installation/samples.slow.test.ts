@@ -8,8 +8,9 @@
  * - `log` blocks have lines that must appear in the terminal of `npm start`.
  *
  * Versions, times, durations and column widths may differ, and `…` matches anything. To run one
- * page, pass its path to `--test-name-pattern`.
+ * page, set `QUORATE_TEST_LONG=release` and pass its path to `--test-name-pattern`.
  */
+
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import {
@@ -23,6 +24,7 @@ import {
 } from '../../support/docs/page-samples.ts';
 import { deploymentPages, readPages } from '../../support/docs/pages.ts';
 import { type Printed, SampleRunner } from '../../support/docs/sample-runner.ts';
+import { isLong } from '../../support/long-suite.ts';
 import { freePorts } from '../../support/processes.ts';
 import { skipWithoutGrpcurl, skipWithoutTool } from '../../support/requirements.ts';
 
@@ -41,7 +43,11 @@ const illustrations = ['mermaid', 'text'];
 /** This page runs last, because the others need the default repair mode. */
 const modesPage = 'docs/operate/repair-walkthrough.md';
 
+/** The longer runs check all pages. */
+const ciPages = ['README.md', 'docs/develop/transactions.md', 'docs/develop/typed-client.md'];
+
 const samples = readPages()
+  .filter(({ path }) => isLong || ciPages.includes(path))
   .toSorted((left, right) => Number(left.path === modesPage) - Number(right.path === modesPage))
   .filter(({ path }) => !generatedPage.test(path))
   .flatMap(({ path, text }) => samplesOf(text).map((sample) => ({ ...sample, path })))

@@ -7,7 +7,7 @@ import { runDenseSeed } from './dense.ts';
 
 describe('one key with every kind of write', () => {
   it('upholds every guarantee under faults that messages trigger', (context) =>
-    checkSeeds(drawSeeds(byLength({ ci: 4, release: 12, soak: 500 })), context, 'dense'));
+    checkSeeds(drawSeeds(byLength({ ci: 2, release: 12, soak: 500 })), context, 'dense'));
 
   // A single lossy seed may fail most of its calls, so the mode itself requires no share of successes.
   it('answers a third of the calls while single messages fail', async () => {
