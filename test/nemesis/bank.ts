@@ -24,6 +24,8 @@ const openingBalance = 1_000;
 const amountMax = 50;
 /** An audit costs about as much as this many transfers, so its rate must follow theirs on a slow machine. */
 const transfersPerAudit = 8;
+/** Even a short run needs several audits. */
+const auditEveryMsMax = 4_000;
 const burstTransfers = 4;
 /** About the duration of a transfer. */
 const burstMsMax = 60;
@@ -63,9 +65,10 @@ export class Bank {
 
   /** @param rate transfers per second. */
   start(rate: number): void {
+    const auditEveryMs = Math.min((1_000 * transfersPerAudit) / rate, auditEveryMsMax);
     this.#timers = [
       setInterval(() => this.#own(this.#transfer()), 1_000 / rate),
-      setInterval(() => this.#own(this.#audit()), (1_000 * transfersPerAudit) / rate),
+      setInterval(() => this.#own(this.#audit()), auditEveryMs),
     ];
   }
 

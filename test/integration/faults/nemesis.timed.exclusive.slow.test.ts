@@ -61,7 +61,8 @@ describe('real nodes and real faults, one node at a time', () => {
       },
     };
     const sustained = (await calibrate(options)).rate;
-    const rate = Math.min(sustained, options.rate);
+    // The restarts and procedures of so short a run take about half of the CPU time.
+    const rate = Math.min(Math.ceil(sustained / 2), options.rate);
     const report = await runNemesis({ ...options, rate });
     check(report, t);
     assert.ok(Object.values(report.procedures).every((count) => count > 0));

@@ -8,7 +8,7 @@ import { SeededRandom } from '../../support/simulated-time.ts';
 import { KillLoad } from '../../support/workloads/kill-load.ts';
 
 const cycles = Number(
-  process.env['QUORATE_TEST_CYCLES'] ?? byLength({ ci: 4, release: 15, soak: 300 }),
+  process.env['QUORATE_TEST_CYCLES'] ?? byLength({ ci: 6, release: 15, soak: 300 }),
 );
 
 describe('a cluster with its data on disk', () => {
