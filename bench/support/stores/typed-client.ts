@@ -30,10 +30,13 @@ export async function connectClient(
     build,
     'quorate/client',
   );
-  const client = await library.QuorateClient.connect(`quorate://${addresses.join(',')}`, {
-    ...(certificates && { certificate: certificates.client }),
-    ...(coordinator && { coordinator }),
-  });
+  const client = await library.QuorateClient.connect(
+    `quorate://${coordinator ?? addresses.join(',')}`,
+    {
+      ...(certificates && { certificate: certificates.client }),
+      ...(coordinator && { coordinator }),
+    },
+  );
   scope.defer(() => client.close());
   return client;
 }
