@@ -11,7 +11,7 @@ import {
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { ClientKeyView } from '../../../src/client/keys/client-key-view.ts';
 import { text } from '../../../src/client/keys/codec.ts';
-import type { KeyView } from '../../../src/client/keys/key-view.ts';
+import type { ExpiringKeyView } from '../../../src/client/keys/key-view.ts';
 import type { Connection } from '../../../src/client/routing/call-attempt.ts';
 import { Calls, type CallsInit } from '../../../src/client/routing/calls.ts';
 import type {
@@ -58,7 +58,9 @@ export class FakeCluster {
   }
 
   /** A connected client with text values. */
-  async connect(init: Partial<CallsInit> = {}): Promise<KeyView<string> & { calls: Calls }> {
+  async connect(
+    init: Partial<CallsInit> = {},
+  ): Promise<ExpiringKeyView<string> & { calls: Calls }> {
     const calls = this.calls(init);
     await this.time.settle(calls.connect(5_000));
     // Let the client connect to the remaining nodes.
@@ -78,7 +80,7 @@ export class FakeCluster {
     );
   }
 
-  view(calls: Calls): KeyView<string> {
+  view(calls: Calls): ExpiringKeyView<string> {
     const init = { codec: text, prefix: '', consistency: 'QUORUM', timeoutMs: 2_000 } as const;
     return new ClientKeyView(calls, init);
   }

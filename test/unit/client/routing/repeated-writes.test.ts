@@ -3,7 +3,11 @@
 import assert from 'node:assert/strict';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { describe, it } from 'node:test';
-import { type PutRequest, PutResponse } from '../../../../generated/quorate/v1/key_value.ts';
+import {
+  ExpireResponse,
+  type PutRequest,
+  PutResponse,
+} from '../../../../generated/quorate/v1/key_value.ts';
 import { QuorateError } from '../../../../src/base/quorate-error.ts';
 import { Call } from '../../../../src/client/routing/call.ts';
 import type { Failure, OpenCall } from '../../../../src/client/routing/call-attempt.ts';
@@ -57,6 +61,20 @@ describe('conditional writes of a key', () => {
     assert.deepEqual(counts(), [9, 0, 0, 0]);
     cluster.node('a').kill();
     await cluster.time.settle(client.put(key, 'x', { ifAbsent: true }));
+    assert.deepEqual(counts(), [9, 1, 0, 0]);
+  });
+
+  it('include expire, so that it shares their coordinator', async () => {
+    const cluster = new FakeCluster();
+    const client = await cluster.connect();
+    const counts = () => [...cluster.nodes.values()].map(({ calls }) => calls.length);
+    const expired = { $case: 'expire' as const, value: ExpireResponse.fromPartial({ version }) };
+    for (const node of cluster.nodes.values()) node.habit = expired;
+    cluster.node('a').latencyMs = 20;
+    for (let count = 0; count < 9; count++) await cluster.time.settle(client.expire(key, 60_000));
+    assert.deepEqual(counts(), [9, 0, 0, 0]);
+    cluster.node('a').kill();
+    assert.equal(await cluster.time.settle(client.expire(key, 60_000)), true);
     assert.deepEqual(counts(), [9, 1, 0, 0]);
   });
 
