@@ -1,4 +1,5 @@
 import { type CapacityLimits, defaultCapacity } from '../../../base/capacity-limits.ts';
+import { smallValueBytesMax } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { TransactionResult } from '../../../model/transaction.ts';
 import type { Clock } from '../../../runtime/clock.ts';
@@ -11,8 +12,6 @@ import type { Handlers, HandlersWith, StreamHandler, UnaryHandler } from './engi
 const requestWork = 0.25;
 /** The memory of a waiting request, apart from its body. */
 const requestBytes = 4 * 1024;
-/** Encoding a smaller value costs no more than the request did. */
-const smallBytesMax = 16 * 1024;
 /** The size of a page of an export, which is unknown before it is encoded. */
 const pageBytes = 256 * 1024;
 
@@ -81,7 +80,7 @@ export class ClientPacer {
     const pace = (result: Result) => {
       const read: KeyResult | TransactionResult = 'current' in result ? result.current : result;
       const bytes = ('record' in read && read.record?.value?.bytes.length) || 0;
-      return bytes > smallBytesMax ? this.#turn(bytes).then(() => result) : result;
+      return bytes > smallValueBytesMax ? this.#turn(bytes).then(() => result) : result;
     };
     return (request, context) => Promise.resolve(handle(request, context)).then(pace);
   }
