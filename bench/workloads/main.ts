@@ -43,7 +43,7 @@ const help = `npm run bench -- workloads [options]: compares builds of Quorate w
 ${workloadLines.join('\n')}
 
 Needs "etcd" on the path, and "go" for the grpc-go clients and for workloads with their own keys.
- Data is stored under TMPDIR.
+Data is stored under TMPDIR.
 Exits with 1 if a result is wrong.
 `;
 
