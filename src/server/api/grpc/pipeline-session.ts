@@ -3,6 +3,7 @@ import { ChurnMap } from '../../../base/churn-map.ts';
 import { Execution } from '../../../base/execution.ts';
 import { timeoutMsDefault } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
+import { reached } from '../../../base/rare-paths.ts';
 import type { CallContext } from '../../../model/request.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Logger } from '../../../runtime/logger.ts';
@@ -203,6 +204,7 @@ export class PipelineSession {
     // A large value counts toward both limits while it waits for the pacer.
     let valueBytes = 0;
     const onLargeValue = (bytes: number) => {
+      reached('get: pipeline is charged for a large value');
       valueBytes = bytes;
       this.#window.noteResponse(estimate, bytes);
       responseQuota.chargePending(bytes);

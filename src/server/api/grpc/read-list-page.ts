@@ -1,5 +1,6 @@
 /** Serves a list in a pipeline, which has room for one response: the first keys, and whether more may follow. */
 
+import { reached } from '../../../base/rare-paths.ts';
 import type { ListQuery } from '../../../model/range-request.ts';
 import type { CallContext } from '../../../model/request.ts';
 import type { Clock } from '../../../runtime/clock.ts';
@@ -33,6 +34,7 @@ export function readListPage(
   let cancel: (() => void) | undefined;
   let isEnded = false;
   const end = (hasMore: boolean): void => {
+    if (!isEnded) reached(`list: pipelined page is ${hasMore ? 'incomplete' : 'complete'}`);
     isEnded = true;
     resolve({ parts, hasMore });
     cancel?.();
