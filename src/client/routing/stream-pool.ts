@@ -44,6 +44,8 @@ interface PooledConnection {
   readonly monitor: StreamMonitor;
   readonly lists: ListPipeline;
   isVerified: boolean;
+  /** Whether a load balancer may have bound the pipeline of `lists` to a node that fails. */
+  avoidsPipeline: boolean;
   readonly openedAtMs: number;
   activeStreams: number;
   lifetimeStreams: number;
@@ -95,9 +97,8 @@ export class StreamPool {
         ),
       listPage: async (request, signal) => {
         if (!this.#init.isPipelining || this.#pages >= pagesMax) return undefined;
-        const read = ({ lists }: PooledConnection, ending: AbortSignal) => [
-          lists.read(request, ending),
-        ];
+        const read = ({ lists, avoidsPipeline }: PooledConnection, ending: AbortSignal) =>
+          avoidsPipeline ? [] : [lists.read(request, ending)];
         this.#pages++;
         try {
           for await (const page of this.#stream(read, 0, mayLeave, signal)) return page;
@@ -177,9 +178,10 @@ export class StreamPool {
     }
   }
 
-  /** Behind a load balancer, a new connection may reach a healthier node. */
+  /** Behind a load balancer, a new connection or stream may reach a healthier node. */
   #retireAfter({ code, retryable }: QuorateError, pooled: PooledConnection): void {
     const ageMs = this.#components.clock.monotonicMs() - pooled.openedAtMs;
+    pooled.avoidsPipeline ||= retryable && !this.#init.isDirect;
     if (code === 'CONNECTION_FAILED' || (retryable && ageMs >= connectionAgeMsMin)) {
       this.#available.delete(pooled);
     }
@@ -214,6 +216,7 @@ export class StreamPool {
       monitor,
       lists: new ListPipeline(clock, connection),
       isVerified: false,
+      avoidsPipeline: false,
       openedAtMs: clock.monotonicMs(),
       activeStreams: 0,
       lifetimeStreams: 0,

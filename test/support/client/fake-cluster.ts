@@ -122,6 +122,8 @@ export class FakeNode {
   habit: Plan = 'answer';
   /** The calls received, except lists, grouped by message. */
   readonly messages: Arrived[][] = [];
+  /** The error for pipelined lists. Like 2.0.0, the node has lists only as streams, which tests can script. */
+  pageError = QuorateError.invalid('request', 'no request');
   /** Its lists and watches, which a test answers. */
   readonly lists: FakeResponses<ListRequest, ListResponse>[] = [];
   readonly watches: FakeResponses<WatchRequest, WatchResponse>[] = [];
@@ -256,9 +258,8 @@ export class FakeNode {
     const { calls } = PipelineRequest.decode(message);
     this.messages.push(calls.filter(({ request }) => request?.$case !== 'list'));
     for (const call of calls) {
-      // Like 2.0.0, this node has lists only as streams, which tests can script.
       if (call.request?.$case === 'list') {
-        const answer = toldBy(QuorateError.invalid('request', 'no request'));
+        const answer = toldBy(this.pageError);
         queueMicrotask(() => stream.answer({ id: call.id, answer }));
         continue;
       }

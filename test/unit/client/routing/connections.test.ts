@@ -92,6 +92,15 @@ describe('a client behind a TCP load balancer', () => {
     assert.deepEqual(cluster.writes, ['a slow=1', 'b next=2']);
   });
 
+  it('retries a failed list as a stream, which an HTTP/2 balancer can send to another node', async () => {
+    const { cluster, client } = await balanced();
+    const node = cluster.node('b');
+    node.pageError = noQuorum;
+    client.list()[Symbol.asyncIterator]().next().catch(assert.fail);
+    await cluster.time.advance(500);
+    assert.deepEqual([node.connections, node.lists.length], [1, 1]);
+  });
+
   it('abandons a frozen node', async () => {
     const { cluster, client, first } = await balanced();
     first.freeze();
