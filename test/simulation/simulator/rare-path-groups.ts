@@ -241,7 +241,7 @@ export const rarePathGroups: readonly Group[] = [
     name: 'large responses',
     run: safety({ nodes: 1, clients: 0, typedCallers: 12, faults: 0 }),
     paths: [
-      'get: pipeline is charged for a large value',
+      'limit: pipeline is charged for a large value',
       'limit: response quota refuses a call',
       'list: pipelined page is complete',
       'list: pipelined page is incomplete',

@@ -190,31 +190,37 @@ export class PipelineSession {
     const waitedMs = this.#components.clock.monotonicMs() - arrivedAtMs;
     const timeoutMs = handlerTimeoutMs((call.timeoutMs || timeoutMsDefault) - waitedMs);
     try {
-      this.#start(id, reserved, call.request(), timeoutMs);
+      this.#start(call, reserved, timeoutMs);
     } catch (thrown: unknown) {
       this.#complete(reserved, this.#errorOf(id, thrown, undefined), undefined);
     }
   }
 
-  #start(id: number, estimate: number, request: PipelinedRequest, timeoutMs: number): void {
+  #start(call: PipelineCall, estimate: number, timeoutMs: number): void {
+    const { id, bytes: callBytes } = call;
+    const request = call.request();
     const { responseQuota } = this.#components;
     const onCancel = (cancel: () => void) => {
       this.#open.set(id, cancel);
     };
-    // A large value counts toward both limits while it waits for the pacer.
+    // The first large value that the call reads counts toward both limits until its response is queued.
     let valueBytes = 0;
+    let isComplete = false;
     const onLargeValue = (bytes: number) => {
-      reached('get: pipeline is charged for a large value');
+      // A batch of increments can outlive the member whose context it uses.
+      if (valueBytes > 0 || isComplete) return;
+      reached('limit: pipeline is charged for a large value');
       valueBytes = bytes;
-      this.#window.noteResponse(estimate, bytes);
+      this.#window.noteResponse(estimate - callBytes, bytes);
       responseQuota.chargePending(bytes);
     };
     const { kind } = request;
     const execution = methods[kind].isWrite ? new Execution() : undefined;
     const context = { timeoutMs, onCancel, onLargeValue, caller: this.#caller, execution };
     const complete = (response: CallResponse) => {
+      isComplete = true;
       responseQuota.chargePending(-valueBytes);
-      this.#complete(valueBytes || estimate, response, execution);
+      this.#complete(valueBytes > 0 ? callBytes + valueBytes : estimate, response, execution);
     };
     const onError = (thrown: unknown) => complete(this.#errorOf(id, thrown, execution));
     if (kind === 'list') {

@@ -29,6 +29,35 @@ it('answers a whole burst of local reads, of which the node holds only a window 
   assert.equal(heldMax, 5);
 });
 
+for (const method of ['writeIf', 'expire'] as const) {
+  it(`answers a whole burst of ${method} calls that read large local values, a window at a time`, async (context) => {
+    const capacity = {
+      ...defaultCapacity,
+      pipelineBytesMax: 500_000,
+      readBytesInFlightMax: 500_000,
+    };
+    const cluster = await SimulatedCluster.start({ nodes: 1, replicationFactor: 1, capacity });
+    const client = await cluster.time.settle(connectClient(cluster, { timeoutMs: 20_000 }));
+    const keys = Array.from({ length: 30 }, (_, index) => index);
+    for (const key of keys) await cluster.time.settle(client.put(key, 'x'.repeat(100_000)));
+    // Small responses make the pipeline expect more of them.
+    await cluster.time.settle(client.getMany(Array(100).fill(200)));
+    const { coordinator } = cluster.engine('replica0').parts;
+    const call = coordinator[method].bind(coordinator);
+    let [held, heldMax] = [0, 0];
+    context.mock.method(coordinator, method, (request: never) => {
+      heldMax = Math.max(heldMax, ++held);
+      return call(request).finally(() => held--);
+    });
+    const succeeds = async (key: number) =>
+      method === 'expire'
+        ? client.expire(key, 60_000)
+        : !(await client.put(key, 'y', { ifAbsent: true })).applied;
+    assert.ok((await cluster.time.settle(Promise.all(keys.map(succeeds)))).every(Boolean));
+    assert.equal(heldMax, 5);
+  });
+}
+
 it('reads no further page for a cancelled list among many', async () => {
   const cluster = await SimulatedCluster.start({ nodes: 3 });
   for (const key of [1, 2, 3]) await cluster.put('replica0', key, 'x'.repeat(600_000), 'ALL');
