@@ -205,10 +205,8 @@ export class PipelineSession {
     };
     // The first large value that the call reads counts toward both limits until its response is queued.
     let valueBytes = 0;
-    let isComplete = false;
     const onLargeValue = (bytes: number) => {
-      // A batch of increments can outlive the member whose context it uses.
-      if (valueBytes > 0 || isComplete) return;
+      if (valueBytes > 0) return;
       reached('limit: pipeline is charged for a large value');
       valueBytes = bytes;
       this.#window.noteResponse(estimate - callBytes, bytes);
@@ -218,7 +216,6 @@ export class PipelineSession {
     const execution = methods[kind].isWrite ? new Execution() : undefined;
     const context = { timeoutMs, onCancel, onLargeValue, caller: this.#caller, execution };
     const complete = (response: CallResponse) => {
-      isComplete = true;
       responseQuota.chargePending(-valueBytes);
       this.#complete(valueBytes > 0 ? callBytes + valueBytes : estimate, response, execution);
     };

@@ -25,8 +25,6 @@ export class ClientPacer {
   readonly #onOverload: OverloadListener | undefined;
   readonly #capacity: CapacityLimits;
   #waitingBytes = 0;
-  /** The current values in the results of failed conditions that are waiting. */
-  #unmetBytes = 0;
 
   constructor(
     clock: Clock,
@@ -45,7 +43,13 @@ export class ClientPacer {
    */
   admit(bodyBytes: number, start: () => void): void {
     const bytes = requestBytes + bodyBytes;
-    if (this.#waitingBytes + bytes > this.#capacity.requestBytesInFlightMax) throw this.#refusal();
+    if (this.#waitingBytes + bytes > this.#capacity.requestBytesInFlightMax) {
+      this.#onOverload?.('requests');
+      throw QuorateError.overloaded(
+        {},
+        'Too many requests are waiting: retry, or use another node',
+      );
+    }
     this.#waitingBytes += bytes;
     const task = () => {
       this.#waitingBytes -= bytes;
@@ -76,8 +80,7 @@ export class ClientPacer {
     const pace = (result: Result) => {
       const read: KeyResult | TransactionResult = 'current' in result ? result.current : result;
       const bytes = ('record' in read && read.record?.value?.bytes.length) || 0;
-      if (bytes <= smallValueBytesMax) return result;
-      return (read === result ? this.#turn(bytes) : this.#unmetTurn(bytes)).then(() => result);
+      return bytes > smallValueBytesMax ? this.#turn(bytes).then(() => result) : result;
     };
     return (request, context) => Promise.resolve(handle(request, context)).then(pace);
   }
@@ -95,22 +98,6 @@ export class ClientPacer {
     }
     // Calling the handler outside the generator keeps its argument errors synchronous.
     return (request, context) => pace(handle(request, context));
-  }
-
-  /**
-   * Conditional writes are admitted by the size of their requests, so thousands may go on to return a large
-   * value. One whose condition has failed has changed nothing, and can still be refused.
-   */
-  async #unmetTurn(bytes: number): Promise<void> {
-    if (this.#unmetBytes > this.#capacity.readBytesInFlightMax) throw this.#refusal();
-    this.#unmetBytes += bytes;
-    await this.#turn(bytes);
-    this.#unmetBytes -= bytes;
-  }
-
-  #refusal(): QuorateError {
-    this.#onOverload?.('requests');
-    return QuorateError.overloaded({}, 'Too many requests are waiting: retry, or use another node');
   }
 
   #turn(bytes: number): Promise<void> {

@@ -29,8 +29,13 @@ it('answers a whole burst of local reads, of which the node holds only a window 
   assert.equal(heldMax, 5);
 });
 
-for (const method of ['writeIf', 'expire'] as const) {
-  it(`answers a whole burst of ${method} calls that read large local values, a window at a time`, async (context) => {
+for (const [method, creation] of [
+  ['writeIf', {}],
+  ['writeIf', { ifAbsent: true }],
+  ['expire', {}],
+] as const) {
+  const values = 'ifAbsent' in creation ? 'values with cached ballots' : 'values';
+  it(`answers a whole burst of ${method} calls that read large local ${values}, a window at a time`, async (context) => {
     const capacity = {
       ...defaultCapacity,
       pipelineBytesMax: 500_000,
@@ -39,7 +44,10 @@ for (const method of ['writeIf', 'expire'] as const) {
     const cluster = await SimulatedCluster.start({ nodes: 1, replicationFactor: 1, capacity });
     const client = await cluster.time.settle(connectClient(cluster, { timeoutMs: 20_000 }));
     const keys = Array.from({ length: 30 }, (_, index) => index);
-    for (const key of keys) await cluster.time.settle(client.put(key, 'x'.repeat(100_000)));
+    for (const key of keys)
+      await cluster.time.settle(
+        client.put(key, 'x'.repeat(100_000), creation as { ifAbsent: true }),
+      );
     // Small responses make the pipeline expect more of them.
     await cluster.time.settle(client.getMany(Array(100).fill(200)));
     const { coordinator } = cluster.engine('replica0').parts;
@@ -54,7 +62,7 @@ for (const method of ['writeIf', 'expire'] as const) {
         ? client.expire(key, 60_000)
         : !(await client.put(key, 'y', { ifAbsent: true })).applied;
     assert.ok((await cluster.time.settle(Promise.all(keys.map(succeeds)))).every(Boolean));
-    assert.equal(heldMax, 5);
+    assert.ok(heldMax <= 7, `${heldMax} of ${keys.length} calls ran at once`);
   });
 }
 

@@ -181,15 +181,14 @@ describe('a pipeline', () => {
     assert.deepEqual([pipeline.ids.flat(), pipeline.responseQuota.bytes], [[1, 2], 0]);
   });
 
-  it('charges only the first large value of a call, and none after its response', async () => {
+  it('charges only the first large value of a call', async () => {
     const pipeline = new ManualPipeline();
-    pipeline.send(get(1), get(2));
-    const [twice, late] = pipeline.reads;
-    for (const bytes of [1_000_000, 500_000]) twice?.request.onLargeValue?.(bytes);
+    pipeline.send(get(1));
+    const [read] = pipeline.reads;
+    for (const bytes of [1_000_000, 500_000]) read?.request.onLargeValue?.(bytes);
     assert.equal(pipeline.responseQuota.bytes, 1_000_000);
-    for (const read of pipeline.reads) read.resolve(absent);
+    read?.resolve(absent);
     await pipeline.time.advance(1);
-    late?.request.onLargeValue?.(1_000_000);
     assert.equal(pipeline.responseQuota.bytes, 0);
   });
 

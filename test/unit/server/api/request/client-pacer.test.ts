@@ -35,24 +35,6 @@ describe('ClientPacer', () => {
     admit();
   });
 
-  it('refuses failed conditions once 64 MiB of their values wait, but never an applied write', async () => {
-    const record = textRecord(versionAt(1), 'x'.repeat(mebibyte));
-    const put = async (isApplied: boolean) =>
-      isApplied ? { isApplied, record } : { isApplied, current: { record } };
-    const paced = new ClientPacer(new FrozenClock()).paceResults({ put } as unknown as Handlers);
-    const burst = (isApplied: boolean) =>
-      Promise.allSettled(
-        Array.from({ length: 100 }, () => paced.put(isApplied as never, {} as never)),
-      );
-    for (let round = 0; round < 2; round++) {
-      const [unmet, applied] = await Promise.all([burst(false), burst(true)]);
-      const errors = unmet.flatMap((each) => (each.status === 'rejected' ? [each.reason] : []));
-      assert.equal(errors.length, 35);
-      assert.deepEqual([errors[0].code, errors[0].mayHaveApplied], ['OVERLOADED', false]);
-      assert.ok(applied.every(({ status }) => status === 'fulfilled'));
-    }
-  });
-
   it('releases large results one per iteration', async () => {
     const record = textRecord(versionAt(1), 'x'.repeat(mebibyte));
     const handlers = { get: async () => ({ record }) } as unknown as Handlers;
