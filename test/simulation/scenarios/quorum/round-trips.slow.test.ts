@@ -193,3 +193,15 @@ for (const [name, row] of Object.entries(rows)) {
     });
   });
 }
+
+it('takes one fsync per round for three callers of a counter on an otherwise idle node', async () => {
+  const { client, time } = await start('disks', [0]);
+  const startMs = time.nowMs;
+  const caller = async () => {
+    for (let count = 0; count < 50; count++) await client().increment(7);
+  };
+  await time.settle(Promise.all([caller(), caller(), caller()]));
+  // The rounds alternate between one caller and a batch of the other two.
+  const fsyncsPerRound = (time.nowMs - startMs) / fsyncMs / 100;
+  assert.ok(fsyncsPerRound < 1.2, `${fsyncsPerRound} fsyncs per round`);
+});
