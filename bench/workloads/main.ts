@@ -17,7 +17,7 @@ const workloadLines = workloadNames.map((name) => `  ${name.padEnd(20)}${workloa
 
 const help = `npm run bench -- workloads [options]: compares builds of Quorate with etcd, in one table
 
-  --table            measure the rows of docs/reference/performance.md, in about 15 minutes; replaces
+  --table            measure the rows of docs/reference/performance.md, in about 20 minutes; replaces
                      --workloads, --callers and --clients
   --baseline DIR     also measure the built checkout in DIR; repeatable
   --variant="FLAGS"  also measure a cluster of this build with these node flags, such as
