@@ -455,6 +455,13 @@ it('points to the ring, not to a key, if a ring change has an unknown outcome', 
   }
 });
 
+it('does not suggest that a read settles the unknown outcome of a transaction', async () => {
+  const error = new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: true });
+  const { session, said } = startSession({ call: () => Promise.reject(error) });
+  assert.equal(await runLine(session, 'transact {"steps": [{"key": 7, "delete": true}]}'), 5);
+  assert.match(said.join(), /may have been applied; it can still take effect, so repeat it only/);
+});
+
 it('put --json keeps the spelling of numbers', async () => {
   for (const json of ['1.0', '{"a":[10.50,1e19,-0.0,1E2,7,12345678901234567891],"\\"1.0":"2.0"}']) {
     const { session, calls } = startSession();
