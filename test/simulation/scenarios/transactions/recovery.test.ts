@@ -290,6 +290,8 @@ describe('a key whose transaction cannot be decided', () => {
   it('appears in status by its token until the replicas return', async () => {
     const scene = await block();
     assert.equal(await scene.get(far), 'failed');
+    // The get fails after about 3 s, which is also the age from which status reports a blocked key.
+    await scene.time.advance(1_000);
     assert.match(
       warningsOn(scene, outsider),
       /\[blocked\] replica3: unfinished transactions have blocked QUORUM reads of 1 key \(token 150\) for \d+ s.*replica1.*replica2/,
