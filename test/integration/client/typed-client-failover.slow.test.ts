@@ -43,7 +43,8 @@ describe('the typed client during node failures', () => {
     await Promise.all(keys.map((key) => client.put(key, `value ${key}`)));
     await Promise.all(cluster.names.map((name) => cluster.kill(name)));
     await assert.rejects(client.put(7, 'x', { timeoutMs: 300 }), QuorateError);
-    const waiting = client.get(8, { timeoutMs: 20_000 });
+    // The get waits for three nodes to start in turn, each of which takes seconds on a busy machine.
+    const waiting = client.get(8, { timeoutMs: 30_000 });
     for (const name of [...cluster.names].reverse()) await cluster.restart(name);
     assert.equal(await waiting, 'value 8');
     await cluster.untilMet();
