@@ -27,8 +27,6 @@ export const transactCommand = defineCommand({
   ],
   notes:
     'A step has a key (textKey, rawKey or key), and a condition (ifAbsent, ifPresent or ifVersion), a write (put or delete) or both. A put has value, rawValue or json, and may have ttl or expireTime. The level is always QUORUM. If a condition does not hold, nothing is written: the command names the step, counted from 0, prints the value of its key and exits 1.',
-  uncertainAdvice:
-    'it can still take effect, so repeat it only if its conditions keep it from applying twice',
   writes: () => true,
   run: async (args, session) => {
     if (args.request === '-' && session.isConsole)

@@ -71,10 +71,14 @@ const hiddenDetails = ['mayHaveApplied', 'missing', 'attempt', 'advice', 'hasPar
 /** Connection failures that only a running server causes. */
 const listeningServer = /TLS handshake|connection limit|(its|the) certificate /;
 
+/** A read cannot show that a write has failed, because the write may be applied after the read. */
+const repeatAdvice =
+  'it can also take effect later, so repeat it only if applying it twice is impossible or harmless';
+
 /** What the user should do after an error. */
 export function nextStep(error: QuorateError): string {
   if (error.mayHaveApplied) {
-    const { advice = 'read the key before you write it again' } = error.details;
+    const { advice = repeatAdvice } = error.details;
     return `the write may have been applied; ${advice}.`;
   }
   if (error.details['cause'] === 'UNAUTHENTICATED')

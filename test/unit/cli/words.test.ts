@@ -35,7 +35,7 @@ describe('an error on stderr', () => {
     const error = new QuorateError('WRITE_TIMEOUT', { received: 1, mayHaveApplied: true }, 'late');
     assert.deepEqual(describeError(error), [
       'quorate: WRITE_TIMEOUT: late (received=1)',
-      'quorate: the write may have been applied; read the key before you write it again.',
+      'quorate: the write may have been applied; it can also take effect later, so repeat it only if applying it twice is impossible or harmless.',
     ]);
   });
 

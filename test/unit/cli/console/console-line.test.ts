@@ -316,7 +316,7 @@ describe('a console', () => {
     await session.meet();
     assert.equal(await runLine(session, 'put 7 a'), 5);
     assert.deepEqual(said.splice(0).slice(-2), [
-      'the write may have been applied; read the key before you write it again.',
+      'the write may have been applied; it can also take effect later, so repeat it only if applying it twice is impossible or harmless.',
       'the next command will go through another node.',
     ]);
     await runLine(session, 'get 7');
@@ -445,21 +445,23 @@ describe('a console whose connection may have been dropped', () => {
   });
 });
 
-it('points to the ring, not to a key, if a ring change has an unknown outcome', async () => {
+it('points to the ring if a ring change has an unknown outcome', async () => {
   for (const code of ['INVALID_ARGUMENT', 'CONNECTION_FAILED'] as const) {
     const error = new QuorateError(code, { mayHaveApplied: true });
     const { session, said } = startSession({ changeRing: () => Promise.reject(error) });
     assert.equal(await runLine(session, 'ring join replica4 --commit abc'), 5);
     assert.match(said.join(), /may have been applied; check `quorate ring status`/);
-    assert.doesNotMatch(said.join(), /read the key|advice/);
+    assert.doesNotMatch(said.join(), /repeat it|advice/);
   }
 });
 
-it('does not suggest that a read settles the unknown outcome of a transaction', async () => {
-  const error = new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: true });
-  const { session, said } = startSession({ call: () => Promise.reject(error) });
-  assert.equal(await runLine(session, 'transact {"steps": [{"key": 7, "delete": true}]}'), 5);
-  assert.match(said.join(), /may have been applied; it can still take effect, so repeat it only/);
+it('does not suggest that a read settles the unknown outcome of a write', async () => {
+  const fail = () => Promise.reject(new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: true }));
+  for (const line of ['increment 7', 'transact {"steps": [{"key": 7, "delete": true}]}']) {
+    const { session, said } = startSession({ call: fail, increment: fail });
+    assert.equal(await runLine(session, line), 5);
+    assert.match(said.join(), /may have been applied; it can also take effect later/, line);
+  }
 });
 
 it('put --json keeps the spelling of numbers', async () => {
